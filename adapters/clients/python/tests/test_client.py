@@ -45,6 +45,9 @@ class Settings(unittest.TestCase):
             ("http://[::1]:7600", "https://10.0.0.2:7610"),
         )
 
+    def test_spaces_separate_addresses_too(self) -> None:
+        self.assertEqual(urls(TENURE_URLS="a:1 b:2"), ("https://a:1", "https://b:2"))
+
     def test_arguments_go_before_urls_before_endpoints(self) -> None:
         both = {"TENURE_URLS": "HTTP://a:1/", "TENURE_ENDPOINTS": "b:3"}
         self.assertEqual(urls(**both), ("http://a:1",))
@@ -161,6 +164,26 @@ class Threads(WithClient):
     def test_a_loss_that_only_the_release_shows_is_raised(self) -> None:
         with self.assertRaises(tenure.LockLost), self.client.lock(self.name, ttl="1h") as lock:
             force(lock)
+
+    def test_a_release_that_frees_nothing_says_so(self) -> None:
+        lock = self.client.lock(self.name, ttl="1h", owner="ann").acquire()
+        booking = self.client.find_owned(self.name, "ann")
+        assert booking
+        force(lock)
+        for release in (lock.release, booking.release):
+            with self.assertLogs("tenure") as logs:
+                release()
+            self.assertRegex(logs.output[0], f"too late.*{self.name}")
+        with self.assertNoLogs("tenure"):
+            self.client.lock(self.name).acquire().release()
+
+    def test_a_failure_that_the_servers_do_not_count_says_so(self) -> None:
+        self.client.push(self.name, "a")
+        item = self.client.take(self.name, ttl="1h").acquire()
+        self.client.request("DELETE", f"/v1/locks/{item.name}", token=item.token)
+        self.client.take(self.name).acquire().done()
+        with self.assertLogs("tenure"):
+            item.fail()
 
     def test_a_lost_lock_calls_back_and_stays_taken_until_its_block_ends(self) -> None:
         told = threading.Event()
@@ -380,13 +403,33 @@ class Asyncio(unittest.IsolatedAsyncioTestCase):
         watching = asyncio.create_task(follow())
         waiting = asyncio.create_task(self.client.lock(self.name).acquire())
         await queued.wait()
-        await self.client.close()
+        with mock.patch.object(_steps, "_logged", set()), self.assertLogs("tenure") as logs:
+            await self.client.close()
+        self.assertIn("end with their ttl", logs.output[0])
         self.assertTrue(watching.done())
         self.assertRaisesRegex(tenure.NotAcquired, "closed", waiting.result)
         self.assertEqual(ask(f"locks/{self.name}")["waiting"], 0)
         with suspended(1800):
             self.assertFalse(lock._lease.on_alarm())
             self.assertTrue(lock.held)
+
+    async def test_only_the_last_block_closes_the_client(self) -> None:
+        lock = await self.client.lock(self.name).acquire()
+        waiting = asyncio.create_task(self.client.lock(self.name).acquire())
+        async with self.client:
+            await asyncio.to_thread(until, lambda: ask(f"locks/{self.name}")["waiting"])
+        await lock.release()
+        await (await waiting).release()
+
+    async def test_a_lock_that_outlives_the_last_block_is_still_renewed(self) -> None:
+        with mock.patch.object(_steps, "_logged", set()), self.assertLogs("tenure") as logs:
+            async with tenure.AsyncClient() as client:
+                lock = await client.lock(self.name, ttl="1h").acquire()
+        self.assertIn("await client.close()", logs.output[0])
+        with suspended(3000):
+            await asyncio.to_thread(until, lambda: lock._lease.left() > 3000)
+        await lock.release()
+        await client.close()
 
     async def test_a_full_executor_delays_no_request(self) -> None:
         loop, free = asyncio.get_running_loop(), threading.Event()

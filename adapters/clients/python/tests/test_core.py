@@ -93,7 +93,7 @@ class Core(unittest.TestCase):
         self, steps: Steps[None], *, is_cleanup: bool = False, is_optional: bool = False
     ) -> Flag:
         """Runs a check at once, but not in the time of its caller. Other jobs are only noted."""
-        if "._check" in repr(steps) or " _check " in repr(steps):
+        if "._check" in repr(steps):
             began = self.time
             self.perform(steps)
             self.time = began
@@ -139,6 +139,10 @@ class Core(unittest.TestCase):
         left = list(outcomes)
         self.serve = lambda send: left.pop(0) if len(left) > 1 else left[0]
         self.attempts.clear()
+
+    def still_waiting(self, seconds: float = 2) -> Response:
+        self.time += seconds
+        return answer(202)
 
     def push(self) -> None:
         self.perform(_requests.push(self.client._servers, self, "q", "data"))
@@ -218,14 +222,13 @@ class Rules(Core):
 
     def test_a_refusal_of_the_api_key_does_not_count_after_a_long_wait(self) -> None:
         def serve(send: Send) -> Outcome:
-            if send.target == "/readyz" or (send.url == "http://a" and self.time):
-                return answer()
-            is_refused = send.url == "http://a" or self.time
-            return answer(401, code="unauthenticated") if is_refused else None
+            if (send.url == "http://a") == (not self.time):
+                return answer(401, code="unauthenticated")
+            return answer() if self.time else self.still_waiting()
 
         self.client, self.serve = tenure.Client("http://a,http://b", api_key="tnr_a_1"), serve
         self.lease()
-        self.assertEqual(self.route()[:4], [(0, "a"), (0, "b"), (5, "b"), (5, "a")])
+        self.assertEqual(self.route(), [(0, "a"), (0, "b"), (2, "b"), (2, "a")])
 
     def test_the_ca_is_read_again_after_an_untrusted_certificate(self) -> None:
         file = Path(self.enterContext(tempfile.TemporaryDirectory()), "ca.crt")
@@ -318,30 +321,42 @@ class Rules(Core):
         self.push()
         self.assertEqual(self.route(), [(0, "a"), (0, "b"), (1, "a")])
 
-    def test_a_healthy_wait_replaces_its_connection_and_outlasts_the_patience(self) -> None:
+    def test_a_wait_is_a_series_of_short_requests_that_outlasts_the_patience(self) -> None:
         self.client = tenure.Client(["http://a", "http://b"], patience=1)
 
         def serve(send: Send) -> Outcome:
-            self.assertLessEqual(sum(attempt.is_open for attempt in self.attempts), 1)
-            if send.method != "POST" or send.url == "http://b":
+            self.assertFalse(any(attempt.is_open for attempt in self.attempts))
+            if send.url == "http://b":
                 return answer()
-            return Failed("cut") if self.time > 50 else None
+            return None if self.time >= 6 else self.still_waiting()
 
         self.serve = serve
-        self.lease()
-        times = [(0, "a"), (5, "a"), (15, "a"), (35, "a"), (55, "a"), (55, "b")]
-        self.assertEqual(self.route(), times)
+        self.lease(wait="1m")
+        self.assertEqual(self.route(), [(0, "a"), (2, "a"), (4, "a"), (6, "a"), (8, "b")])
+        self.assertEqual(len(set(self.headers("Idempotency-Key"))), 1)
+        self.assertIn(
+            b'"wait": "58000ms", "ask_again": "2000ms"', self.attempts[1].send.body or b""
+        )
 
-    def test_a_wait_keeps_its_connection_while_many_others_replace_theirs(self) -> None:
-        self.client._servers.reconnects.extend([5.9] * 64)
-        self.serve = lambda send: None if send.method == "POST" and not self.time else answer()
+    def test_a_wait_counts_its_patience_and_timeouts_anew_after_each_answer(self) -> None:
+        self.client = tenure.Client("http://a", patience=5)
+        self.script(*[None, answer(202)] * 3, answer())
         self.lease()
-        self.assertEqual(self.route(), [(0, "a"), (6, "a")])
+        self.assertEqual([at for at, _ in self.route()], [0, 4, 4, 8, 8, 12, 12])
 
-    def test_a_wait_leaves_a_server_that_is_not_ready(self) -> None:
-        self.script(None, answer(503, code="not-ready"), answer())
+    def test_a_wait_outlasts_a_pause_of_the_process(self) -> None:
+        def serve(send: Send) -> Outcome:
+            self.time += 60
+            return next(outcomes, answer())
+
+        outcomes = iter((Failed("cut"), answer(202), Failed("cut")))
+        self.serve = serve
         self.lease()
-        self.assertEqual(self.route(), [(0, "a"), (2, "b")])
+
+    def test_a_wait_ends_at_the_latest_a_patience_after_its_end(self) -> None:
+        self.serve = lambda send: self.still_waiting(1)
+        self.assertRaises(tenure.Unavailable, self.lease, wait=10)
+        self.assertEqual(self.time, 40)
 
     def test_a_wait_beyond_a_day_begins_again_with_a_new_key(self) -> None:
         self.script(answer(423, code="wait-timeout"), answer(409, code="over"), answer())

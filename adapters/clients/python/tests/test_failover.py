@@ -249,6 +249,10 @@ class Timeouts(Core):
         self.serve = lambda send: None if send.url == "http://a" else answer(holders=[])
         self.perform(_requests.leader(self.client._servers, self, "a", timeout=1))
 
+    def test_a_silent_server_does_not_use_up_the_timeout_of_a_wait(self) -> None:
+        self.serve = lambda send: None if send.url == "http://a" else answer()
+        self.assertTrue(self.perform(self.client.lock("a")._acquire(self, True, 2)))
+
     def test_a_time_limit_of_the_program_leads_away_from_a_silent_server(self) -> None:
         for call, limit, url in ((self.lease, 1, "a"), (self.push, 0.01, "a"), (self.push, 1, "b")):
 

@@ -326,10 +326,10 @@ class Members(Learning):
         self.perform(_requests.request(self.client._servers, self, "POST", "/v1/zones/z/locks/a"))
         self.assertEqual(self.headers("Sent-After"), [None, "0"])
 
-    def test_a_waiting_claim_asks_for_the_members_too(self) -> None:
-        self.serve = lambda send: None if send.method == "POST" and self.time < 90 else answer()
+    def test_a_waiting_claim_learns_the_members_from_its_answers(self) -> None:
+        self.script(dataclasses.replace(naming(), status=202), answer())
         self.lease()
-        self.assertEqual(len(self.jobs), 1)
+        self.assertEqual(self.headers("Tenure-Members"), ["0", "7"])
 
     def test_without_an_address_only_a_development_server_causes_no_warning(self) -> None:
         for reply, count in ((naming(dev=True), 0), (naming(), 1), (answer(), 1)):

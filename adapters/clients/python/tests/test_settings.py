@@ -2,6 +2,8 @@
 
 import asyncio
 import contextlib
+import dataclasses
+import functools
 import hashlib
 import os
 import shutil
@@ -24,8 +26,9 @@ from tenure._settings.credentials import authority_of
 from tenure._steps import Response, Send
 from tenure._transport import tls
 from tenure._transport.connections import fetch_chain
-from tenure.testing import _free_port
+from tenure.testing import _free_port, _without_settings
 from test_core import Core, answer
+from test_learned import naming
 
 KEY, OTHER_KEY = "tnr_secret_aa", "tnr_other_bb"
 PROGRAM = shutil.which(os.environ.get("TENURE") or "tenure") or "tenure"
@@ -55,7 +58,9 @@ class Files(WithFiles, Core):
         self.login.write_bytes(
             b"\xef\xbb\xbfendpoints = 'x:1'\r\nurls = 'l:80, k'\r\nzone = ''\r\n"
         )
-        self.assertEqual(settings(), ("https://l:80", KEY, "m"))
+        with self.assertLogs("tenure") as logs:
+            self.assertEqual(settings(), ("https://l:80", KEY, "m"))
+        self.assertIn("the empty `zone` is ignored", logs.output[0])
         os.environ.update(TENURE_ENDPOINTS="v:7601", TENURE_ZONE="v")
         self.assertEqual(settings(), ("https://v:7600", KEY, "v"))
         self.assertEqual(settings("a", zone="a"), ("https://a:7600", KEY, "a"))
@@ -65,8 +70,9 @@ class Files(WithFiles, Core):
             return tenure.Client("a", **options)._servers.settings.has_discovery
 
         self.assertTrue(is_on())
-        self.machine.write_text("discovery = false")
-        self.assertFalse(is_on())
+        for value in ("false", "'No'", "'off'", "0"):
+            self.machine.write_text(f"discovery = {value}")
+            self.assertFalse(is_on())
         os.environ["TENURE_DISCOVERY"] = " On\n"
         self.assertEqual((is_on(), is_on(discovery=False)), (True, False))
         os.environ["TENURE_DISCOVERY"] = "perhaps"
@@ -78,7 +84,9 @@ class Files(WithFiles, Core):
             self.assertEqual(settings("a", api_key=OTHER_KEY)[1:], (OTHER_KEY, None))
         self.assertIn("its zone l does not apply", logs.output[0])
         self.assertEqual(settings("a", api_key="tnr_mine_AA")[2], "l")
-        self.assertEqual(settings("localhost:9000")[1:], (None, None))
+        self.assertEqual(settings("localhost:9000")[1:], (None, "l"))
+        self.assertEqual(settings("localhost:9000", api_key=OTHER_KEY)[2], None)
+        self.assertEqual(settings("a", api_key="tnr_withoutauthority")[2], "l")
         for port in (7600, 7601):
             self.assertEqual(settings(f"localhost:{port}")[1:], (KEY, "l"))
 
@@ -86,11 +94,38 @@ class Files(WithFiles, Core):
         self.machine.write_text(f'endpoints = ["m:7601"]\napi_key = "{KEY}"\nzone = "m"')
         self.assertEqual(settings("a", "m", api_key=OTHER_KEY)[1:], (OTHER_KEY, "m"))
 
-    def test_a_skipped_file_causes_no_warning_if_another_gives_the_zone(self) -> None:
+    def test_a_skipped_zone_causes_a_warning_although_another_file_gives_one(self) -> None:
         self.login.write_text(f'api_key = "{KEY}"\nzone = "l"')
         self.machine.write_text('zone = "m"')
-        with self.assertNoLogs("tenure"):
+        with self.assertLogs("tenure"):
             self.assertEqual(settings("a", api_key=OTHER_KEY)[2], "m")
+
+    def push_without_zones(self, urls: str, is_dev: bool = True, **options: Any) -> None:
+        members = naming(dev=is_dev).members
+        unknown = dataclasses.replace(answer(404, code="unknown-zone"), members=members)
+        self.serve = lambda send: unknown if "/zones/" in send.target else answer()
+        self.client = tenure.Client(urls, **options)
+        self.push()
+
+    def test_only_an_unlisted_development_server_replaces_the_zone_of_a_file(self) -> None:
+        self.machine.write_text('endpoints = "localhost:7601"\nzone = "m"')
+        with self.assertLogs("tenure") as logs:
+            self.push_without_zones("localhost:9000")
+        self.assertRegex(logs.output[0], "zone m of .*etc.toml")
+        self.push()
+        self.assertEqual(len(self.attempts), 3)
+        refused = functools.partial(
+            self.assertRaisesRegex, tenure.TenureError, "unknown-zone", self.push_without_zones
+        )
+        refused("localhost:9000", is_dev=False)
+        refused("localhost:9000", zone="m")
+        for urls in ("localhost:7600", "a", "localhost:9000 a"):
+            refused(urls)
+
+    def test_a_temporary_server_has_no_zone_of_a_login(self) -> None:
+        self.login.write_text('zone = "l"')
+        with _without_settings():
+            self.assertEqual(settings("localhost:9000")[2], "default")
 
     def test_a_key_file_is_read_only_if_it_matters(self) -> None:
         self.machine.write_text('urls = ["m"]\napi_key = "@missing.key"')
@@ -131,15 +166,31 @@ class Files(WithFiles, Core):
         self.assertEqual(settings("a")[2], "l")
         self.login.unlink()
         self.login.mkdir()  # even root cannot read that
-        self.assertEqual(settings("a")[2], None)
+        self.assertRaisesRegex(ValueError, "cannot read .*client.toml", settings, "a")
+        self.assertRaisesRegex(ValueError, "cannot read .*client.toml", settings, zone="z")
+        self.assertEqual(settings("a", zone="z")[2], "z")
+        self.login.rmdir()
         self.machine.mkdir()
         self.assertRaisesRegex(ValueError, "cannot read .*etc.toml", settings)
         os.environ["TENURE_CLIENT_FILE"] = str(self.home / "missing")
-        self.assertRaisesRegex(ValueError, "TENURE_CLIENT_FILE names", settings)
+        self.assertRaisesRegex(ValueError, "TENURE_CLIENT_FILE names", settings, "a", zone="z")
+
+    def test_a_closed_folder_is_an_error_unless_it_is_the_home(self) -> None:
+        denied = PermissionError(13, "Permission denied")
+        self.enterContext(mock.patch.object(files, "read_file", side_effect=denied))
+        self.assertRaisesRegex(ValueError, "cannot read .*client.toml", settings)
+        with (
+            self.assertLogs("tenure") as logs,
+            mock.patch("os.stat", side_effect=denied),
+            self.assertRaisesRegex(ValueError, "cannot read .*etc.toml"),
+        ):
+            settings()
+        self.assertIn("may not enter", logs.output[0])
 
     def test_a_mistake_names_its_file_and_no_secret(self) -> None:
         texts = [f"api_key = {KEY}", f"api_key = '@{KEY}'", f"urls = ['{KEY}']", "urls = [1]"]
         texts += ["zone = 7", "api_key = 'secret'", f"[{KEY}]\n[{KEY}]", "discovery = 2"]
+        texts += ["[default]\nzone = 'a'", "a.b.zone = 'a'", "[[a]]\nurls = 'a'", "[zone]"]
         saved = [text.encode() for text in texts] + [b"zone = '\xfc'", "zone".encode("utf-16-le")]
         for data in saved:
             self.machine.write_bytes(data)
@@ -148,10 +199,10 @@ class Files(WithFiles, Core):
             self.assertNotIn("secret", str(refused.exception))
 
     def test_an_unknown_key_is_named(self) -> None:
-        self.machine.write_text('endpoint = "a"')
+        self.machine.write_text('endpoint = "a"\npatience = 30\n[table]\na = [1]')
         with self.assertLogs("tenure") as logs:
             settings()
-        self.assertIn("`endpoint` is ignored", logs.output[0])
+        self.assertRegex("".join(logs.output), "`endpoint` is ignored.*`patience`.*`table`")
 
     def test_a_key_that_was_issued_with_tls_uses_it_on_loopback(self) -> None:
         key = "tnr_715c1a55_aa"

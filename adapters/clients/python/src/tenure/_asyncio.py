@@ -279,10 +279,11 @@ class AsyncClient(
         await self._loops.current().close()
 
     async def __aenter__(self) -> Self:
+        self._loops.current().blocks += 1
         return self
 
     async def __aexit__(self, *exception: object) -> None:
-        await self.close()
+        await self._loops.current().leave_block()
 
     @functools.cached_property
     def _loops(self) -> Loops:

@@ -6,10 +6,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Generic, Literal, TypeVar
 
 from . import _names
+from ._cluster.routes import Route, lock_route
 from ._cluster.servers import Servers
 from ._grants import ClaimSpec
 from ._modes import Mode, short_name
-from ._names import Name, Pairs, lock_name, segment
+from ._names import Name, Pairs, lock_name
 from ._settings.sources import Settings
 from ._time import Duration, millis, seconds, timeout_seconds
 
@@ -112,17 +113,18 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             each = {"permits": permits, "capacity": capacity}
         parts = {one: each if how == "ex" else each | {"mode": how} for one, how in modes.items()}
         if is_list or any:
-            path = f"{self._servers.root}/locks"
+            route = Route("/locks")
             own["all"] = [{"lock": one, **part} for one, part in parts.items()]
             own["any"] = "first" if any is True else any or None
         else:
             ((one, part),) = parts.items()
-            path, own = self._servers.lock_path(one), own | part
+            route = lock_route(one)
+            own |= part
         if delay := seconds("lock_delay", lock_delay):
             own["lock_delay"] = millis(delay)
         if minimum := seconds("at_least", at_least):
             ttl = _raised(ttl, minimum)
-        spec = self._spec(path, own, ttl, wait, timeout, fields)
+        spec = self._spec(route, own, ttl, wait, timeout, fields)
         spec.renew, spec.reentrant, spec.names = renew, reentrant, tuple(modes)
         spec.at_least = minimum
         spec.modes = modes if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
@@ -142,8 +144,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         if not isinstance(token, str) or not token.strip():
             raise ValueError("adopt() needs the token of a lock")
         names = (lock_name(name),)
-        path = self._servers.lock_path(names[0])
-        spec = ClaimSpec(self._servers, path, {}, 0, renew=renew, names=names, token=token.strip())
+        route = lock_route(names[0])
+        spec = ClaimSpec(self._servers, route, {}, 0, renew=renew, names=names, token=token.strip())
         spec.replaces_token = exclusive
         return self._for_lock(spec)
 
@@ -161,7 +163,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
     ) -> ForLock:
         """A claim for permits of all limits that apply to `pairs`, such as `{"repo": "web"}`."""
         own = {"limits": _names.pairs("pairs", pairs), "permits": permits, "priority": priority}
-        spec = self._spec(f"{self._servers.root}/locks", own, ttl, wait, timeout, fields)
+        spec = self._spec(Route("/locks"), own, ttl, wait, timeout, fields)
         spec.renew = renew
         return self._for_lock(spec)
 
@@ -181,10 +183,10 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
 
         If its block ends, the item is done. If the block raises, the attempt has failed.
         """
-        path = f"{self._servers.root}/queues/{segment(queue)}:take"
+        route = Route("/queues/{}:take", queue)
         own = _queueing(None, tolerates)
         own |= {"selector": _names.pairs("selector", selector), "order": order}
-        return self._for_item(self._spec(path, own, seconds("ttl", ttl), wait, timeout, fields))
+        return self._for_item(self._spec(route, own, seconds("ttl", ttl), wait, timeout, fields))
 
     def campaign(
         self,
@@ -200,15 +202,16 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
     ) -> ForLead:
         """A claim to lead the election `name`. Its grant publishes `value`."""
         election = lock_name(name)
-        path, own = self._servers.lock_path(election), _queueing(priority, tolerates)
-        spec = self._spec(path, own, seconds("ttl", ttl), wait, timeout, fields)
+        route = lock_route(election)
+        own = _queueing(priority, tolerates)
+        spec = self._spec(route, own, seconds("ttl", ttl), wait, timeout, fields)
         spec.names, spec.value = (election,), value
         spec.modes = {election: "ex"} if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
         return self._for_lead(spec)
 
     def _spec(
         self,
-        path: str,
+        route: Route,
         own: Fields,
         ttl: Duration | None,
         wait: Duration | None,
@@ -220,7 +223,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         fields = {**own, "holder": self._holder, **(further or {})}
         fields["ttl"] = "none" if ttl is None or _is_none(ttl) else millis(seconds("ttl", ttl))
         waits, lasts = timeout_seconds("wait", wait), timeout_seconds("timeout", timeout)
-        return ClaimSpec(self._servers, path, fields, min(waits, lasts), lasts)
+        return ClaimSpec(self._servers, route, fields, min(waits, lasts), lasts)
 
     @abstractmethod
     def _for_lock(self, spec: ClaimSpec) -> ForLock: ...

@@ -62,6 +62,8 @@ class Ending:
         elif not any(call.has_succeeded for call in others.values()):
             self._current(verb, reason)
             yield from self._in_background(verb, ends) if loss else self._in_foreground(verb, ends)
+            if loss := lease.loss():
+                log.warning("%s() came too late: %s", verb, loss.detail)
 
     def _too_late(self, verb: Verb, earlier: str) -> TenureError:
         name = self._lease.grant["lock"]
@@ -154,14 +156,16 @@ class Ending:
         is_first, self._has_sent = not self._has_sent, True
         method, suffix = ("DELETE", "") if verb == "release" else ("POST", f":{verb}")
         fields = {"reason": call.reason}
-        request = Request(method, lease.path + suffix, fields, lease.grant["token"], call.key)
+        request = Request(method, lease.route(suffix), fields, lease.grant["token"], call.key)
         request.last_attempt, request.ends = call.began + KEY_LIFETIME, ends
         try:
             had_ended = yield from _end(lease, request)
-        except LockLost:
+        except LockLost as error:
             self.is_settled = True
             if verb == "done":
                 raise
+            if not lease.loss():
+                self._warn(verb, error)
         else:
             call.has_succeeded = self.is_settled = True
             if is_first and had_ended and verb == "release" and lease.left() > 0:

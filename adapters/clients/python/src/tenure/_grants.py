@@ -9,15 +9,17 @@ from dataclasses import dataclass, field, replace
 
 from ._cluster.messages import WAIT_MAX, Answer, Request, new_key
 from ._cluster.retries import ask
+from ._cluster.routes import NameChanged, Route, lock_route
 from ._cluster.servers import Servers
 from ._errors import LockLost, TenureError, Unavailable
 from ._lease import Lease, Runtime
 from ._modes import short_name
-from ._names import lock_name
 from ._schema import GrantBody
 from ._steps import Join, Sleep, Steps
 from ._time import now
 
+# After how long a server answers a claim that still waits.
+_ASK_AGAIN = 2.0
 # How long an interrupted claim waits for its withdrawal.
 _WITHDRAWAL_WAIT = 0.1
 # How often a claim begins again after its wait, if its grants end before they arrive.
@@ -32,7 +34,7 @@ class ClaimSpec:
     """A claim that is not sent yet."""
 
     servers: Servers
-    path: str
+    route: Route
     fields: Mapping[str, object]
     wait: float
     timeout: float = math.inf
@@ -59,10 +61,14 @@ def obtain(spec: ClaimSpec, runtime: Runtime, wait: float, ends: float) -> Steps
     if spec.value:
         fields["value"] = spec.value
     until, misses = now() + wait, 0
+    # A silent server must leave enough of the program's timeout for another.
+    ask_again = max(min(_ASK_AGAIN, (ends - now()) / 3), 0.001)
     while True:
         is_capped = until - now() > WAIT_MAX
-        request = Request("POST", spec.path, fields, key=new_key(), ends=ends)
-        request.waits_until = until if wait else None
+        request = Request("POST", spec.route, fields, key=new_key(), ends=ends)
+        if wait:
+            request.waits_until = until
+            request.poll = ask_again
         try:
             return (yield from _claim(spec, runtime, request))
         except TenureError as error:
@@ -83,7 +89,7 @@ def _claim(spec: ClaimSpec, runtime: Runtime, request: Request) -> Steps[Lease]:
     sent, lease = now(), None
     try:
         grant: GrantBody = (yield from ask(spec.servers, request, runtime)).body
-        if spec.path.endswith(":take") and not grant.get("item"):
+        if spec.route.template.endswith(":take") and not grant.get("item"):
             raise LockLost("lost", "the attempt had ended when its answer arrived")
         lease = _lease(spec, runtime, grant, sent)
         if spec.renew or request.waits_until or lease.left() <= 0:
@@ -91,7 +97,8 @@ def _claim(spec: ClaimSpec, runtime: Runtime, request: Request) -> Steps[Lease]:
         return lease
     except BaseException as error:
         is_refused = isinstance(error, TenureError) and not isinstance(error, Unavailable)
-        may_remain = not is_refused or (lease and not isinstance(error, LockLost))
+        is_granted = lease or isinstance(error, NameChanged)
+        may_remain = not is_refused or (is_granted and not isinstance(error, LockLost))
         if may_remain and request.uncertain_attempts and request.key:
             servers, is_static = spec.servers, spec.fields["ttl"] == "none"
             withdrawn = runtime.withdrawals(servers).add(servers, runtime, request.key, is_static)
@@ -101,10 +108,7 @@ def _claim(spec: ClaimSpec, runtime: Runtime, request: Request) -> Steps[Lease]:
 
 
 def _lease(spec: ClaimSpec, runtime: Runtime, grant: GrantBody, sent: float) -> Lease:
-    # The servers know several locks by the name that sorts first.
-    is_set = "all" in spec.fields
-    path = spec.servers.lock_path(lock_name(grant["lock"])) if is_set else spec.path
-    lease = Lease(spec.servers, runtime, path, grant, sent)
+    lease = Lease(spec.servers, runtime, grant, sent)
     has_delay = "lock_delay" in spec.fields or "lock_delay_ms" in spec.fields
     lease.may_have_lock_delay = has_delay or spec.token is not None
     lease.at_least = spec.at_least
@@ -114,7 +118,7 @@ def _lease(spec: ClaimSpec, runtime: Runtime, grant: GrantBody, sent: float) -> 
 def adopt(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[tuple[ClaimSpec, Lease]]:
     """Verifies a grant to learn its mode. Then exchanges it, or renews it to learn its deadline."""
     servers, token = spec.servers, spec.token or ""
-    verify = Request("POST", f"{spec.path}:verify", token=token, ends=ends)
+    verify = Request("POST", lock_route(spec.names[0], ":verify"), token=token, ends=ends)
     answer = yield from ask(servers, verify, runtime)
     found = answer.body
     if not found["held"]:
@@ -124,7 +128,7 @@ def adopt(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[tuple[ClaimSp
     spec.capacity = found.get("capacity")
     if spec.replaces_token:
         return spec, (yield from _exchange(spec, runtime, ends))
-    renewal = Request("PATCH", spec.path, token=token, ends=ends)
+    renewal = Request("PATCH", spec.route, token=token, ends=ends)
     try:
         answer = yield from ask(servers, renewal, runtime)
     except TenureError as error:
@@ -147,7 +151,7 @@ def adopt(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[tuple[ClaimSp
 
 def _exchange(spec: ClaimSpec, runtime: Runtime, ends: float) -> Steps[Lease]:
     """Gets a grant with a new token and fence. Only a retry has the same key, and gets it again."""
-    request = Request("PATCH", spec.path, {"adopt": True}, spec.token, new_key(), ends=ends)
+    request = Request("PATCH", spec.route, {"adopt": True}, spec.token, new_key(), ends=ends)
     sent = now()
     try:
         grant: GrantBody = (yield from ask(spec.servers, request, runtime)).body

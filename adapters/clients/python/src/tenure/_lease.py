@@ -13,9 +13,11 @@ from typing import Protocol
 
 from ._cluster.messages import FIRST_TIMEOUT, Answer, Request, change
 from ._cluster.retries import ask
+from ._cluster.routes import Route, lock_route
 from ._cluster.servers import Servers
 from ._cluster.withdrawals import Withdrawals
 from ._errors import LockLost, TenureError, Unavailable
+from ._names import lock_name
 from ._schema import GrantBody, RenewedBody
 from ._steps import Spawner, Steps, log
 from ._time import now
@@ -48,11 +50,8 @@ class Runtime(Spawner, Protocol):
 class Lease:
     """This is "Renew a lease" of docs/RETRIES.md."""
 
-    def __init__(
-        self, servers: Servers, runtime: Runtime, path: str, grant: GrantBody, sent: float
-    ) -> None:
+    def __init__(self, servers: Servers, runtime: Runtime, grant: GrantBody, sent: float) -> None:
         self.servers, self.runtime, self.grant = servers, runtime, grant
-        self.path = grant.get("location") or path
         self.revoked = False
         self.may_have_lock_delay = False
         # The minimum time, which its release names.
@@ -68,6 +67,10 @@ class Lease:
         self._owner: weakref.ref[object] | None = None
         self._is_started = self._has_notified = self._is_renewing = self._is_to_expire = False
         self._listeners: list[Callable[[], object]] = []
+
+    def route(self, verb: str = "") -> Route:
+        """The route of the lock, as its grant names it."""
+        return lock_route(lock_name(self.grant["lock"]), verb)
 
     def _deadline(self, sent: float, *limits_ms: int | None) -> float:
         lasts = min([self._ttl, *(ms / 1000 for ms in limits_ms if ms is not None)])
@@ -132,7 +135,7 @@ class Lease:
 
     def is_renewed(self) -> bool:
         """Whether the client will renew it."""
-        return self._owner is not None and not self._has_notified
+        return self._owner is not None and self._owner() is not None and not self._has_notified
 
     def let_expire(self) -> None:
         """Ends the renewals. The holder learns of the loss at its usual time."""
@@ -188,7 +191,7 @@ class Lease:
 
     def _ask_renewal(self, deadline: Callable[[], float] | None, ends: float) -> Steps[Answer]:
         timeout, token = min(self._ttl / 6, FIRST_TIMEOUT), self.grant["token"]
-        request = Request("PATCH", self.path, token=token, timeout=timeout, deadline=deadline)
+        request = Request("PATCH", self.route(), token=token, timeout=timeout, deadline=deadline)
         request.overlaps, request.ends = True, ends
         return ask(self.servers, request, self.runtime)
 
@@ -229,7 +232,7 @@ class Lease:
     def write(self, value: str, ends: float) -> Steps[None]:
         """Writes on the lock, if this grant still holds it."""
         self.refuse_in_child()
-        request = change("POST", f"{self.path}:write", {"value": value}, ends, self.grant["token"])
+        request = change("POST", self.route(":write"), {"value": value}, ends, self.grant["token"])
         try:
             yield from ask(self.servers, request, self.runtime)
         except LockLost as error:

@@ -8,8 +8,9 @@ from urllib.parse import quote
 
 from ._cluster.messages import WAIT_MAX, Answer, Request, change, content
 from ._cluster.retries import ask
+from ._cluster.routes import Route, lock_route
 from ._cluster.servers import Servers
-from ._names import Name, Pairs, lock_name, pairs, segment
+from ._names import Name, Pairs, lock_name, pairs
 from ._schema import LockBody, PushedBody, VerifiedBody
 from ._steps import Spawner, Steps
 from ._time import Duration, end_of, millis, seconds, timeout_seconds
@@ -94,8 +95,7 @@ def push(
         "retry": retry,
         "attempts": attempts,
     }
-    path = f"{servers.root}/queues/{segment(queue)}/items"
-    pushing = change("POST", path, fields, end_of(timeout))
+    pushing = change("POST", Route("/queues/{}/items", queue), fields, end_of(timeout))
     pushed: PushedBody = (yield from ask(servers, pushing, spawner)).body
     return pushed["item"]
 
@@ -111,18 +111,14 @@ def set_limit(
 ) -> Steps[None]:
     """Adds a limit of `max` claims for each value of `group`, or changes it. `None` counts."""
     fields = {"group": pairs("group", group), "max": "none" if max is None else max}
-    yield from ask(
-        servers, change("PUT", _limit_path(servers, name), fields, end_of(timeout)), spawner
-    )
+    yield from ask(servers, change("PUT", _limit_route(name), fields, end_of(timeout)), spawner)
 
 
 def remove_limit(
     servers: Servers, spawner: Spawner, name: str, *, timeout: Duration | None = None
 ) -> Steps[None]:
     """Removes a limit."""
-    yield from ask(
-        servers, change("DELETE", _limit_path(servers, name), {}, end_of(timeout)), spawner
-    )
+    yield from ask(servers, change("DELETE", _limit_route(name), {}, end_of(timeout)), spawner)
 
 
 def leader(
@@ -143,8 +139,8 @@ def verify(
     servers: Servers, spawner: Spawner, name: Name, fence: int, *, timeout: Duration | None = None
 ) -> Steps[bool]:
     """Whether the grant with this fencing token still holds the lock."""
-    path = f"{servers.lock_path(lock_name(name))}:verify"
-    asking = Request("POST", path, {"fence": fence}, ends=end_of(timeout))
+    route = lock_route(lock_name(name), ":verify")
+    asking = Request("POST", route, {"fence": fence}, ends=end_of(timeout))
     verified: VerifiedBody = (yield from ask(servers, asking, spawner)).body
     return verified["held"]
 
@@ -166,10 +162,11 @@ def request(
     """
     if not path.startswith("/") or "?" in path:
         raise ValueError(f"{path!r} must begin with /, and its parameters belong in `fields`")
-    method, path, fields = method.upper(), quote(path, safe="/%:"), fields or {}
-    raw = Request(method, path, fields, token, ends=end_of(timeout))
+    method, fields = method.upper(), fields or {}
+    route = Route(quote(path, safe="/%:"))
+    raw = Request(method, route, fields, token, ends=end_of(timeout))
     if method != "GET":
-        raw = change(method, path, fields, raw.ends, token)
+        raw = change(method, route, fields, raw.ends, token)
     if fields.get("seq") is not None:  # in a session, that number takes the place of the key
         raw.key = None
     raw.headers, raw.is_raw = headers or {}, True
@@ -199,7 +196,7 @@ class Watch(Generic[View]):
             # The lock is read again even without an event, since this server may be cut off.
             if self._known:
                 fields = {"lock": self._name, "since": self._index, "wait": millis(_POLL)}
-                events = Request("GET", f"{servers.root}/events", fields, poll=_POLL)
+                events = Request("GET", Route("/events"), fields, poll=_POLL)
                 yield from ask(servers, events, spawner)
             answer = yield from _read(servers, spawner, self._name, None)
             self._index, view = answer.index, self._view(answer.body)
@@ -209,12 +206,12 @@ class Watch(Generic[View]):
 
 
 def _read(servers: Servers, spawner: Spawner, name: str, timeout: Duration | None) -> Steps[Answer]:
-    return ask(servers, Request("GET", servers.lock_path(name), ends=end_of(timeout)), spawner)
+    return ask(servers, Request("GET", lock_route(name), ends=end_of(timeout)), spawner)
 
 
-def _limit_path(servers: Servers, name: str) -> str:
-    """The path of a limit, or of the override `LIMIT/OVERRIDE`."""
-    return f"{servers.root}/limits/" + "/overrides/".join(map(segment, name.split("/", 1)))
+def _limit_route(name: str) -> Route:
+    """The route of a limit, or of the override `LIMIT/OVERRIDE`."""
+    return Route("/limits/{}/overrides/{}" if "/" in name else "/limits/{}", *name.split("/", 1))
 
 
 def state_of(lock: LockBody) -> LockState:

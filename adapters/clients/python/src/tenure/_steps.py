@@ -133,7 +133,9 @@ class Response:
         return cls(status, header("Lock-Index"), content, owner, group, header("Tenure-Members"))
 
 
-Kind = Literal["refused", "not-http", "untrusted", "rejected", "late", "timeout", "other"]
+Kind = Literal[
+    "refused", "not-http", "untrusted", "rejected", "late", "old", "zone", "timeout", "other"
+]
 
 
 class Failed(Exception):
@@ -150,6 +152,7 @@ class Failed(Exception):
         trust: Trust | None = None,
     ) -> None:
         """`untrusted` and `rejected` are failures that every retry at this server would meet again.
+        After `old` the server needs the older form of the request, and after `zone` another zone.
 
         `is_unapplied` says that the attempt can have no effect. `problem` is a refusal that counts
         only if all servers give one. `trust` is what an untrusted certificate did not pass.
@@ -211,15 +214,3 @@ class Spawner(Protocol):
 
     def new_signal(self) -> Signal:
         """A signal that is not set."""
-
-
-def exchange_once(send: Send) -> Steps[Response]:
-    """Sends a request, and raises `Failed` unless it is answered within its timeout."""
-    exchange: Exchange = yield send
-    try:
-        response: Response | None = yield Receive(exchange, send.timeout)
-    finally:
-        exchange.close()
-    if not response:
-        raise Failed("no answer", "timeout")
-    return response

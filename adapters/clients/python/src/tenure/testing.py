@@ -50,7 +50,8 @@ def _without_settings() -> Iterator[None]:
         return {name: os.environ.pop(name) for name in names}
 
     saved = remove()
-    os.environ["TENURE_CLIENT_FILE"] = os.devnull  # clients skip a login for other addresses
+    os.environ["TENURE_CLIENT_FILE"] = os.devnull
+    os.environ["TENURE_ZONE"] = "default"  # of a login, only the zone would apply
     try:
         yield
     finally:

@@ -5,7 +5,6 @@ This includes "Wait for a lock" of docs/RETRIES.md.
 
 import functools
 import math
-from collections.abc import Callable
 from dataclasses import dataclass
 
 from .._errors import refusal
@@ -13,16 +12,12 @@ from .._settings.addresses import Address
 from .._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps
 from .._time import now
 from .hosts import Server
-from .messages import FIRST_TIMEOUT, ME, TIMEOUT_MAX, Answer, Request, decode
+from .messages import ME, TIMEOUT_MAX, Answer, Request, decode
 from .servers import Servers
-from .silence import CHECK_AFTER, Silence
 from .trust import key_for, trust_for, with_trust
 
 # How often a renewal looks for the answer to its earlier attempt.
 _LATE_POLL = 0.02
-_RECONNECT_MIN, _RECONNECT_MAX = 5.0, 20.0
-# The least time that a waiting claim's new connection gets before the old one is closed.
-_OVERLAP = 0.25
 
 
 @dataclass(slots=True)
@@ -33,30 +28,25 @@ class _Sent:
     server: Server
     url: str
     at: float
+    root: str
+    is_for_old_server: bool
 
 
 class Attempts:
-    """A claim that waits calls `during_wait` from time to time."""
+    """Makes the attempts of one request."""
 
-    def __init__(
-        self,
-        servers: Servers,
-        request: Request,
-        spawner: Spawner,
-        during_wait: Callable[[Servers, Spawner], None],
-    ) -> None:
+    def __init__(self, servers: Servers, request: Request, spawner: Spawner) -> None:
         self._servers, self._request, self._spawner = servers, request, spawner
-        self._during_wait = during_wait
-        self._patient_since = now() + request.poll
+        # For a wait it is the first failure, so that a pause of the process leaves time to retry.
+        self._patient_since = now() + request.poll if request.waits_until is None else math.inf
         self._time_for_all = min(servers.patience, request.ends - now())
         # The factor of the first timeout.
         self._growth = 1
-        self._reconnect_after = _RECONNECT_MIN
         self._traceparent = servers.trace()
         # The last attempt that timed out, if attempts overlap.
         self._overdue: _Sent | None = None
         self._sent_key: str | None = None
-        self._has_failed = self._has_left_early = self._has_waited = False
+        self._has_failed = self._has_left_early = False
 
     def left(self) -> float:
         """The time until the request fails."""
@@ -78,15 +68,10 @@ class Attempts:
         self._growth *= 2 if self._full_timeout() < TIMEOUT_MAX else 1
 
     def _full_timeout(self) -> float:
-        return min(self._growth * self._first_timeout(self._request.timeout), TIMEOUT_MAX)
-
-    def _first_timeout(self, usual: float) -> float:
-        """It is longer on a slow network."""
-        return min(max(min(usual, self._silence_max()), 2 * self._servers.round_trip), TIMEOUT_MAX)
-
-    def _silence_max(self) -> float:
-        """How much of the time a silent server may use up, if there is another to try."""
-        return self._time_for_all / 3 if self._servers.has_choice() else math.inf
+        # A silent server must leave time for another, and a slow network must cost no attempt.
+        share = self._time_for_all / 3 if self._servers.has_choice() else math.inf
+        first = max(min(self._request.timeout, share), 2 * self._servers.round_trip)
+        return min(self._growth * first, TIMEOUT_MAX)
 
     def index(self) -> str:
         """The value of `Sent-After`."""
@@ -96,10 +81,17 @@ class Attempts:
         """The server from an answer that should get the next attempt, if any."""
         return self._servers.learned(self._request.is_raw, self._has_failed)
 
-    def note_failure(self) -> bool:
-        """Takes note of a failed attempt. Returns whether it had waited at a healthy server."""
-        has_waited, self._has_waited, self._has_failed = self._has_waited, False, True
-        return has_waited
+    def note_failure(self) -> None:
+        """Takes note of a failed attempt."""
+        self._has_failed = True
+        if self._patient_since == math.inf:
+            self._patient_since = now()
+
+    def note_healthy_wait(self) -> None:
+        """Counts the patience and the timeouts from their beginning again."""
+        self._has_failed = False
+        self._patient_since = math.inf
+        self._growth = 1
 
     def close(self) -> None:
         """Closes the attempt that is still open."""
@@ -124,24 +116,31 @@ class Attempts:
             raise
 
     def _at_port(self, server: Server, url: str, index: str) -> Steps[Answer]:
-        attempt = functools.partial(self._counted, server, url, index)
+        attempt = functools.partial(self._in_either_form, server, url, index)
         return with_trust(self._servers.settings, self._spawner, server, url, self.timeout, attempt)
 
-    def _counted(self, server: Server, url: str, index: str) -> Steps[Answer]:
-        """Counts an attempt as uncertain, unless it fails without an effect."""
-        request = self._request
-        request.uncertain_attempts += 1
+    def _in_either_form(self, server: Server, url: str, index: str) -> Steps[Answer]:
+        """Each attempt begins in the usual form, since the server may have been upgraded."""
         try:
-            if request.waits_until is None:
-                return (yield from self._ask(server, url, index))
-            at = now()
-            response = yield from self._wait(server, url, index, request.waits_until)
-            return self._answer(server, url, at, response)
+            return (yield from self._counted(server, url, index, is_for_old_server=False))
         except Failed as failure:
-            request.uncertain_attempts -= failure.is_unapplied
+            failure.forget_frames()
+            if failure.kind != "old":
+                raise
+        return (yield from self._counted(server, url, index, is_for_old_server=True))
+
+    def _counted(
+        self, server: Server, url: str, index: str, is_for_old_server: bool
+    ) -> Steps[Answer]:
+        """Counts an attempt as uncertain, unless it fails without an effect."""
+        self._request.uncertain_attempts += 1
+        try:
+            return (yield from self._ask(server, url, index, is_for_old_server))
+        except Failed as failure:
+            self._request.uncertain_attempts -= failure.is_unapplied
             raise
 
-    def _ask(self, server: Server, url: str, index: str) -> Steps[Answer]:
+    def _ask(self, server: Server, url: str, index: str, is_for_old_server: bool) -> Steps[Answer]:
         request, at = self._request, now()
         if self._overdue and (answer := (yield from self._late_answer(0))):
             return answer
@@ -152,13 +151,18 @@ class Attempts:
         may_leave = is_retry and not self._has_left_early and not self.learned_server()
         # A thread can neither leave nor read a late answer while it connects, so it keeps time.
         to_connect = max(min(timeout, self.left() / 2), 0.001) if is_retry else timeout
-        sent = _Sent((yield self._send(server, url, index, to_connect)), server, url, at)
+        end = self._end_of_attempt(at, timeout, is_for_old_server)
+        root = self._servers.root
+        send = self._send(server, url, index, to_connect, is_for_old_server)
+        sent = _Sent((yield send), server, url, at, root, is_for_old_server)
         try:
             while True:
-                left = min(at + request.poll + timeout, request.ends) - now()
+                left = end - now()
                 seconds = min(left, _LATE_POLL) if self._overdue or may_leave else left
                 if response := (yield Receive(sent.exchange, seconds)):
-                    return self._answer(server, url, at, response)
+                    return self._answer(sent, response)
+                if is_for_old_server and now() < (request.waits_until or -math.inf):
+                    return Answer(202, {}, None, at)  # such a server is silent while a claim waits
                 if self._overdue and (answer := (yield from self._late_answer(0))):
                     return answer
                 has_better = bool(self.learned_server()) or server not in server.host.servers
@@ -170,6 +174,14 @@ class Attempts:
         finally:
             if sent is not self._overdue:
                 sent.exchange.close()
+
+    def _end_of_attempt(self, began: float, timeout: float, is_for_old_server: bool) -> float:
+        request = self._request
+        end = began + request.poll + timeout
+        if request.waits_until is not None:
+            end = began + TIMEOUT_MAX if is_for_old_server else end
+            end = min(end, max(began, request.waits_until) + timeout)
+        return min(end, request.ends)
 
     def _keep_open(self, sent: _Sent | None) -> None:
         if self._overdue:
@@ -189,72 +201,33 @@ class Attempts:
         assert sent, "only an open attempt can be answered"
         try:
             if response := (yield Receive(sent.exchange, seconds)):
-                return self._answer(sent.server, sent.url, sent.at, response)
+                return self._answer(sent, response)
         except Failed as failure:
             failure.forget_frames()
             self._keep_open(None)
         return None
 
-    def _wait(self, server: Server, url: str, index: str, until: float) -> Steps[Response]:
-        """The attempt of a waiting claim, which replaces its connection from time to time."""
-        servers, request = self._servers, self._request
-        end = min(max(until, now()) + min(self._full_timeout(), servers.patience), request.ends)
-        exchanges: list[Exchange] = [(yield self._send(server, url, index, self._to_connect()))]
-        after = min(CHECK_AFTER, self._silence_max())
-        silence = Silence(servers, self._spawner, server, after, lambda: self._readyz(server, url))
-        reconnect_at = now() + self._reconnect_after
-        try:
-            while True:
-                stop = min(reconnect_at, end)
-                if response := (yield from silence.receive(exchanges[0], stop)):
-                    return response
-                if stop == end:
-                    raise Failed("no answer", "timeout")
-                self._during_wait(servers, self._spawner)
-                overlap = min(max(_OVERLAP, 4 * servers.round_trip), self._to_connect())
-                if (reconnect_at := servers.reconnects[0] + overlap) > now():
-                    continue  # many claims at once would use up the program's files
-                servers.reconnects.append(now())
-                self._reconnect_after = min(2 * self._reconnect_after, _RECONNECT_MAX)
-                reconnect_at = now() + self._reconnect_after
-                request.uncertain_attempts += 1
-                send = self._send(server, url, self.index(), self._to_connect())
-                send.needs_new_connection = True
-                exchanges.append((yield send))
-                early: Response | None = yield Receive(exchanges[1], overlap)
-                if early:
-                    return early
-                exchanges.pop(0).close()
-        finally:
-            for exchange in exchanges:
-                exchange.close()
-            # Not from the last check: a short patience, or a suspend, would leave no retry.
-            if silence.was_healthy:
-                self._patient_since, self._has_waited = now(), True
-
-    def _to_connect(self) -> float:
-        """The timeout of a waiting claim's connection. A healthy wait uses up no patience."""
-        return max(min(self._full_timeout(), self._request.ends - now()), 0.001)
-
-    def _answer(self, server: Server, url: str, sent: float, response: Response) -> Answer:
+    def _answer(self, sent: _Sent, response: Response) -> Answer:
         """Raises `Failed` if the response does not tell the outcome, or else a refusal."""
         servers, request = self._servers, self._request
+        server = sent.server
         if not request.is_raw:
             servers.index = response.index or servers.index
-        elif request.path != ME:  # the program's requests may concern another group
+        elif request.route is not ME:  # the program's requests may concern another group
             servers.raw_index = response.index or servers.raw_index
         if response.index and server.host.address.fallback:
-            server.host.address = Address(url)
+            server.host.address = Address(sent.url)
         if response.status < 500:
             server.answered = now()
-        if request.waits_until is None and not request.poll:
-            servers.round_trip = now() - sent
+        if not request.poll:
+            servers.round_trip = now() - sent.at
         if not request.is_raw:
             servers.follow_owner(server, response, self._spawner)
-        knows_members = request.path.startswith("/v1/") and not servers.is_owner(server)
+        is_in_api = not request.is_raw or request.route.template.startswith("/v1/")
+        knows_members = is_in_api and not servers.is_owner(server)
         if knows_members:
             servers.follow_members(server, response)
-        body = decode(request, response)
+        body = decode(request, response, sent.is_for_old_server)
         # A server that lags may not know a new key, and a configured one may need none.
         if response.status == 401 and (servers.settings.api_key or server.host.group):
             why = f"{body['detail']} ({body['code']})"
@@ -264,16 +237,25 @@ class Attempts:
         servers.note_served(server)
         if knows_members and response.status != 401:
             servers.note_members_confirmed()
+        if body.get("code") == "unknown-zone" and not request.is_raw:
+            servers.note_unknown_zone()
+            if servers.root != sent.root:
+                raise Failed(body["detail"], "zone", is_unapplied=True)
         if response.status >= 400:
             raise refusal(body)
-        return Answer(response.status, body, response.index, sent)
+        if sent.is_for_old_server:
+            request.route.check_answer(body.get("lock"))
+        return Answer(response.status, body, response.index, sent.at)
 
-    def _send(self, server: Server, url: str, index: str, timeout: float) -> Send:
+    def _send(
+        self, server: Server, url: str, index: str, timeout: float, is_for_old_server: bool
+    ) -> Send:
         servers, request = self._servers, self._request
-        self._sent_key = key_for(servers.settings, server.host)
-        send = self._authorized(server, url, self._sent_key, timeout)
-        send.method, headers = request.method, send.headers
-        send.target, send.body = request.encode()
+        target = request.target(servers.root, is_for_old_server)
+        body = request.body(is_for_old_server)
+        self._sent_key = key = key_for(servers.settings, server.host)
+        trust = trust_for(servers.settings, server.host, url, key)
+        headers = {"Authorization": f"Bearer {key}"} if key else {}
         if server.host.group:
             headers["Tenure-Group"] = server.host.group
         if not servers.is_owner(server):
@@ -286,25 +268,9 @@ class Attempts:
                 headers["Sent-After"] = index
         if self._traceparent:
             headers["traceparent"] = self._traceparent
-        if send.body:
+        if body:
             headers["Content-Type"] = "application/json"
         headers.update(request.headers)
-        return send
-
-    def _readyz(self, server: Server, url: str) -> Send:
-        """It has the API key, for a proxy that refuses requests without one."""
-        key = key_for(self._servers.settings, server.host)
-        try:
-            return self._authorized(server, url, key, self._first_timeout(FIRST_TIMEOUT))
-        except Failed as failure:
-            failure.is_unapplied = False  # the claim has been sent
-            raise
-
-    def _authorized(self, server: Server, url: str, key: str | None, timeout: float) -> Send:
-        """A `GET /readyz` with the API key, and with what the server must prove to get that key."""
-        servers = self._servers
-        trust = trust_for(servers.settings, server.host, url, key)
-        headers = {"Authorization": f"Bearer {key}"} if key else {}
         return Send(
-            url, server.ip, trust, "GET", "/readyz", headers, None, timeout, servers.failed_at
+            url, server.ip, trust, request.method, target, headers, body, timeout, servers.failed_at
         )

@@ -2,7 +2,7 @@
 
 import math
 import socket
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
 from .._settings.addresses import Address, as_ip, split
 from .._steps import Failed, Spawner, Steps
@@ -10,14 +10,6 @@ from .._time import now
 from .._transport.background import Background
 
 _RESOLVE_INTERVAL = 1.0
-
-
-@dataclass(slots=True)
-class Check:
-    """A `GET /readyz`, which all claims that wait at the server share."""
-
-    deadline: float
-    has_passed: bool | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -30,7 +22,6 @@ class Server:
     """The time of its last answer with a status below 500."""
     failed: float = -math.inf
     """The time of its last failure."""
-    check: Check = field(default_factory=lambda: Check(-math.inf, True))
     chain_fetch: Background | None = None
 
     def __str__(self) -> str:

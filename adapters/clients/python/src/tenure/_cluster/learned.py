@@ -5,12 +5,13 @@ would grant the same lock a second time. So a server gets requests, and the API 
 has named the same group.
 """
 
+import contextlib
 import math
 from collections.abc import Sequence
 
 from .._settings.addresses import Address, is_loopback, split
 from .._settings.sources import Settings
-from .._steps import Failed, Response, Send, Sleep, Spawner, Steps, exchange_once, log
+from .._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps, log
 from .._time import now
 from .hosts import Host, Server
 from .messages import TIMEOUT_MAX
@@ -113,7 +114,12 @@ class LearnedGroup:
             trust = trust_for(settings, host, url, key_for(settings, host))
             send = Send(url, server.ip, trust, "GET", "/readyz", {}, None, _CHECK_TIMEOUT)
             send.needs_new_connection = True
-            return (yield from exchange_once(send))
+            exchange: Exchange = yield send
+            with contextlib.closing(exchange):
+                response: Response | None = yield Receive(exchange, _CHECK_TIMEOUT)
+            if not response:
+                raise Failed("no answer", "timeout")
+            return response
 
         try:
             ready = yield from with_trust(

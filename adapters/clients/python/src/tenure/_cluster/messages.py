@@ -11,13 +11,15 @@ from typing import Any
 from .._names import segment
 from .._steps import Failed, Response, log_once
 from .._time import millis, now
+from .routes import Route
 
 FIRST_TIMEOUT = 2.0
 TIMEOUT_MAX = 20.0
 WAIT_MAX = 24 * 3600.0
 # The servers remember a key for 60 s, and an attempt takes effect within 10 s.
 KEY_LIFETIME = 49.0
-WITHDRAW, ME = "/claims:withdraw", "/v1/me"
+WITHDRAW = Route("/claims:withdraw")
+ME = Route("/v1/me")
 # A proxy would refuse the same credentials or the same size again.
 _PROXY_REFUSALS = (401, 403, 413)
 _SHORT_TEXT = re.compile(rb"[A-Za-z][ -~]{0,99}")
@@ -33,7 +35,7 @@ class Request:
     """A request that is safe to send any number of times."""
 
     method: str
-    path: str
+    route: Route
     fields: Mapping[str, object] = field(default_factory=dict)
     token: str | None = field(default=None, repr=False)
     key: str | None = None
@@ -48,7 +50,7 @@ class Request:
     waits_until: float | None = None
     """For a claim that waits: the end of its wait."""
     poll: float = 0
-    """For a long poll: how long the server may stay silent."""
+    """For a long poll, or a claim that waits: how long the server may stay silent."""
     overlaps: bool = False
     """For a renewal: an attempt that has timed out stays open beside the next."""
     is_raw: bool = False
@@ -58,31 +60,36 @@ class Request:
 
     def is_harmless_if_late(self) -> bool:
         """Whether it is a release or a withdrawal, whose late copy finds nothing to end."""
-        return (self.method == "DELETE" and bool(self.token)) or self.path.endswith(WITHDRAW)
+        is_withdrawal = self.route.template.endswith(WITHDRAW.template)
+        return is_withdrawal or (self.method == "DELETE" and bool(self.token))
 
-    def encode(self) -> tuple[str, bytes | None]:
-        """The target and the body of the next attempt."""
+    def target(self, root: str, is_for_old_server: bool) -> str:
+        """The path and the query of an attempt. `root` is the path of the client's zone."""
+        fields = self.fields if self.method == "GET" else {}
+        query = [_parameter(name, value) for name, value in fields.items() if value is not None]
+        return self.route.target("" if self.is_raw else root, query, is_for_old_server)
+
+    def body(self, is_for_old_server: bool) -> bytes | None:
+        """The body of the next attempt."""
         fields = {name: value for name, value in self.fields.items() if value is not None}
         if self.waits_until is not None:
             # With 0 the claim would be a try, whose error has another code.
             fields["wait"] = millis(min(max(self.waits_until - now(), 0.001), WAIT_MAX))
-        if not fields:
-            return self.path, None
-        if self.method != "GET":
-            return self.path, json.dumps(fields).encode()
-        query = "&".join(
-            f"{segment(name)}={segment(value if isinstance(value, str) else json.dumps(value))}"
-            for name, value in fields.items()
-        )
-        return f"{self.path}{'&' if '?' in self.path else '?'}{query}", None
+            if not is_for_old_server:
+                fields["ask_again"] = millis(self.poll)
+        return json.dumps(fields).encode() if fields and self.method != "GET" else None
+
+
+def _parameter(name: str, value: object) -> str:
+    return f"{segment(name)}={segment(value if isinstance(value, str) else json.dumps(value))}"
 
 
 def change(
-    method: str, path: str, fields: Mapping[str, object], ends: float, token: str | None = None
+    method: str, route: Route, fields: Mapping[str, object], ends: float, token: str | None = None
 ) -> Request:
     """A request that takes effect once, and is no claim."""
     return Request(
-        method, path, fields, token, new_key(), last_attempt=now() + KEY_LIFETIME, ends=ends
+        method, route, fields, token, new_key(), last_attempt=now() + KEY_LIFETIME, ends=ends
     )
 
 
@@ -96,7 +103,7 @@ class Answer:
     sent: float
 
 
-def decode(request: Request, response: Response) -> Any:
+def decode(request: Request, response: Response, is_from_old_server: bool) -> Any:
     """The body of a response that tells the outcome. Raises `Failed` for any other."""
     status = response.status
     try:
@@ -110,8 +117,12 @@ def decode(request: Request, response: Response) -> Any:
         is_rejected = status in _PROXY_REFUSALS
         raise Failed(why, "rejected" if is_rejected else "other", is_unapplied=is_rejected)
     is_unapplied = body.get("outcome") == "not_applied"
-    if status == 202 and not request.fields.get("async"):
+    is_to_ask_again = request.waits_until is not None and not is_from_old_server
+    if status == 202 and not is_to_ask_again and not request.fields.get("async"):
         raise Failed("no majority has decided")
+    is_too_new = body.get("code") == "unknown-field" and body.get("field") in ("name", "ask_again")
+    if is_too_new and not request.is_raw and not is_from_old_server:
+        raise Failed("its version is older than 0.4", "old", is_unapplied=True)
     if status == 412 and body["code"] == "late":
         raise Failed("the request arrived too late", "late", is_unapplied=is_unapplied)
     # A retry with the same key would get `quota` or `unsupported` again.

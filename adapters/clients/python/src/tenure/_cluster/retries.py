@@ -22,7 +22,7 @@ _NO_SERVER = "no server listens (set `urls` or TENURE_ENDPOINTS, or run `tenure 
 
 def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
     """Returns a successful answer, or raises the server's refusal or `Unavailable`."""
-    attempts = Attempts(servers, request, spawner, refresh_members)
+    attempts = Attempts(servers, request, spawner)
     try:
         return (yield from _Rounds(servers, request, spawner, attempts).run())
     finally:
@@ -30,7 +30,7 @@ def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
 
 
 def refresh_members(servers: Servers, spawner: Spawner) -> None:
-    """Keeps the list of members current for a client that holds a lease or waits."""
+    """Keeps the list of members current for a client that holds a lease."""
 
     def refresh(request: Request) -> Steps[None]:
         try:
@@ -60,19 +60,28 @@ class _Rounds:
     def run(self) -> Steps[Answer]:
         attempts = self._attempts
         learned = attempts.learned_server()
+        waits_at: Server | None = None
         # The index is read before the clock: one from after a long pause would let a copy pass.
         while (index := attempts.index()) and attempts.may_begin():
-            server = learned or next(iter(self._untried() or self._servers.configured()))
+            server = (
+                waits_at or learned or next(iter(self._untried() or self._servers.configured()))
+            )
             began = now()
             try:
                 if not server.ip:
                     yield from server.host.resolve(self._spawner, attempts.timeout())
                     continue
-                return (yield from attempts.make(server, index))
+                answer = yield from attempts.make(server, index)
+                if answer.status != 202 or self._request.waits_until is None:
+                    return answer
+                waits_at = server
+                self._on_healthy_wait()
+                continue
             except Failed as failure:
                 failure.forget_frames()
-                if failure.kind == "late" and attempts.index() != index:
+                if failure.kind == "zone" or (failure.kind == "late" and attempts.index() != index):
                     continue
+                waits_at = None
                 self._on_failure(server, failure)
             except BaseException as error:
                 if not isinstance(error, TenureError | GeneratorExit):
@@ -83,22 +92,26 @@ class _Rounds:
                 continue
             if self._is_hopeless():
                 break
-            if not self._untried() and (answer := (yield from self._end_round())):
-                return answer
+            if not self._untried() and (late := (yield from self._end_round())):
+                return late
             learned = attempts.learned_server()
         raise self._unavailable()
 
     def _untried(self) -> list[Server]:
         return [server for server in self._servers.configured() if server not in self._round]
 
+    def _on_healthy_wait(self) -> None:
+        self._attempts.note_healthy_wait()
+        self._pause = _PAUSE_MIN
+        self._failures.clear()  # the other servers have had time to recover
+        self._round.clear()
+
     def _on_failure(self, server: Server, failure: Failed) -> None:
         log.info(
-            "%s %s at %s failed: %s", self._request.method, self._request.path, server, failure
+            "%s %s at %s failed: %s", self._request.method, self._request.route, server, failure
         )
         self._servers.note_failure(server, self._spawner)
-        if self._attempts.note_failure():
-            self._failures.clear()  # the other servers have had time to recover
-            self._round.clear()
+        self._attempts.note_failure()
         if server.host.group:  # only the configured servers decide how a request fails
             return
         self._round[server] = failure
@@ -108,8 +121,7 @@ class _Rounds:
 
     def _on_interruption(self, server: Server, began: float) -> None:
         """A program whose own time limit is short would otherwise never leave a silent server."""
-        may_be_silent = self._request.waits_until is not None or self._request.poll
-        if not may_be_silent and server.answered < began < now() - _SILENCE_MIN:
+        if not self._request.poll and server.answered < began < now() - _SILENCE_MIN:
             self._servers.note_failure(server, self._spawner)
 
     def _is_hopeless(self) -> bool:

@@ -1,7 +1,6 @@
 """What a client knows of its servers."""
 
 import math
-from collections import deque
 from collections.abc import Callable
 
 from .._names import segment
@@ -12,8 +11,6 @@ from .hints import members_in, owner_in
 from .hosts import Host, Server
 from .learned import LearnedGroup
 
-# How many waiting claims of a client may have two connections at a time.
-_RECONNECTS_MAX = 64
 _NO_CLUSTER = (
     "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may "
     "exclude no other machine: set TENURE_ENDPOINTS, or `endpoints` in /etc/tenure/client.toml"
@@ -38,6 +35,7 @@ class Servers:
         self.members: LearnedGroup | None = None
         self.members_version, self.members_confirmed = "0", now()
         self._needs_warning = not settings.has_addresses
+        self._is_dev = False
         # The configured server or member that answered last, unless it has failed since.
         self._preferred: Server | None = None
         # The time of the last failed attempt. Connections that were idle may be broken too.
@@ -48,8 +46,6 @@ class Servers:
         self.raw_index = "0"
         # How long the last answered attempt took, waits apart.
         self.round_trip = 0.0
-        # When waiting claims last began to replace their connections.
-        self.reconnects = deque([-math.inf] * _RECONNECTS_MAX, maxlen=_RECONNECTS_MAX)
 
     def configured(self) -> list[Server]:
         """The servers from the settings: the preferred one first, and the last to fail last."""
@@ -109,6 +105,7 @@ class Servers:
         """Takes note of the members that a response names, if any."""
         if not (hint := members_in(response)):
             return
+        self._is_dev = hint.is_dev
         self._needs_warning &= not hint.is_dev
         if self.settings.has_discovery:
             known = self.members
@@ -127,9 +124,14 @@ class Servers:
             self._needs_warning = False
             log_once(_NO_CLUSTER)
 
-    def lock_path(self, name: str) -> str:
-        """The path of a lock, for a result of `lock_name`."""
-        return f"{self.root}/locks/{segment(name)}"
+    def note_unknown_zone(self) -> None:
+        """Uses the default zone at a development server that the zone's file is not about."""
+        if self._is_dev and (file := self.settings.unrelated_file_of_zone):
+            self.root = "/v1"
+            log_once(
+                f"the development server lacks the zone {file.zone} of {file.path}, so this client "
+                "uses the zone default: set TENURE_ZONE to choose the zone"
+            )
 
     def trace(self) -> str | None:
         """The header `traceparent`. Its function may fail outside a request of the program."""

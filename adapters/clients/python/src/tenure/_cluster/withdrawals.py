@@ -84,7 +84,7 @@ class Withdrawals:
             withdrawal = self._queue.popleft()
         except IndexError:  # another job has taken it
             return False
-        request = Request("POST", servers.root + WITHDRAW, key=withdrawal.key)
+        request = Request("POST", WITHDRAW, key=withdrawal.key)
         request.deadline = lambda: withdrawal.deadline if may_go_on() else -math.inf
         try:
             yield from ask(servers, request, spawner)

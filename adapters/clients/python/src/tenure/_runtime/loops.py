@@ -20,6 +20,7 @@ from .._steps import (
     Step,
     Steps,
     log,
+    log_once,
     log_unfinished,
 )
 from .._time import now
@@ -50,6 +51,8 @@ class Loop:
         self.loop, self.loops = loop, loops
         # It is done when the client closes, and then replaced.
         self.closing: asyncio.Future[None] = loop.create_future()
+        # How many `async with` blocks of the client are open.
+        self.blocks = 0
         self._opener: AsyncGenerator[Sessions, None] | None = None
         self._sessions: Sessions | None = None
         self._timer = Timer()
@@ -167,25 +170,57 @@ class Loop:
         if self._timer.next_tick < math.inf:
             self._tick_in(self._timer.next_tick - now())
 
+    async def leave_block(self) -> None:
+        """The last block closes the client, unless that would end a lock under running work."""
+        self.blocks = max(self.blocks - 1, 0)
+        if self.blocks:
+            return
+        await self._end_waits()
+        if not self._timer.renewed():
+            await self._disconnect()
+            return
+        log_once(
+            "a lock outlives the `async with` of its client, and is still renewed: release or "
+            "detach it in the block, or end its renewals with `await client.close()`",
+            ", ".join(self._timer.renewed()),
+        )
+        await self._wait_for_cleanups()
+
     async def close(self) -> None:
         """Ends the waits and renewals, gives the cleanups a moment, and closes the connections."""
+        await self._end_waits()
+        if names := self._timer.renewed():
+            log_once(
+                "the client is closed, so its locks end with their ttl: release or detach them "
+                "first, or keep the client open while their work runs",
+                ", ".join(names),
+            )
+        await self._disconnect()
+
+    async def _end_waits(self) -> None:
         self.closing.set_result(None)
         self.closing = self.loop.create_future()
         if self._waits:
             await asyncio.wait(self._waits, timeout=CLOSE_WAIT)
+
+    async def _disconnect(self) -> None:
         self._timer.let_expire()
         await self._finish_jobs()
         opener, self._opener = self._opener, None
         if opener:
             await opener.aclose()
 
-    async def _finish_jobs(self) -> None:
+    async def _wait_for_cleanups(self) -> int:
+        """Returns how many are left."""
         for servers, withdrawals in self._withdrawals.items():
             withdrawals.resume(servers, self)  # `asyncio.run` cancels all tasks at its end
         deadline = now() + CLOSE_WAIT
         while (cleanups := [task for task in self._jobs if self._jobs[task]]) and now() < deadline:
             await asyncio.wait(cleanups, timeout=deadline - now())
-        log_unfinished(len(cleanups) + sum(map(len, self._withdrawals.values())))
+        return len(cleanups) + sum(map(len, self._withdrawals.values()))
+
+    async def _finish_jobs(self) -> None:
+        log_unfinished(await self._wait_for_cleanups())
         while jobs := [task for task in self._jobs if task.cancel()]:
             await asyncio.wait(jobs)
         self._withdrawals.clear()

@@ -43,6 +43,10 @@ class Timer:
         """Forgets a lease."""
         self._leases.discard(lease)
 
+    def renewed(self) -> list[str]:
+        """The names of the locks that it renews."""
+        return sorted(lease.grant["lock"] for lease in self._leases.copy() if lease.is_renewed())
+
     def let_expire(self) -> None:
         """Ends the renewals of all leases. Their losses are still reported."""
         for lease in self._leases.copy():

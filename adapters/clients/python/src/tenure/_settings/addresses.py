@@ -67,7 +67,7 @@ class AddressList:
     def parse(self, needs_tls: bool) -> list[Address]:
         """With `needs_tls`, an address without a scheme has TLS also on loopback."""
         texts = [self.given] if isinstance(self.given, str) else self.given
-        words = [bare(word) for text in texts for word in text.split(",")]
+        words = [bare(word) for text in texts for word in text.replace(",", " ").split()]
         found = [_address(word, needs_tls, self.is_native) for word in words if word]
         if not found:
             raise ValueError("the list of servers is empty")
@@ -80,7 +80,7 @@ def _address(address: str, needs_tls: bool, is_native: bool) -> Address:
     try:
         parts = urlsplit(address if "://" in address else f"//{address}")
         host, port = parts.hostname, parts.port
-        if not host or " " in host or parts.scheme not in ("", "http", "https"):
+        if not host or parts.scheme not in ("", "http", "https"):
             raise ValueError("write HOST:PORT or https://HOST:PORT")
     except ValueError as error:
         raise ValueError(f"{address!r} is not the address of a server: {error}") from None

@@ -3,7 +3,7 @@
 import os
 import re
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from .._steps import log_once
@@ -13,7 +13,10 @@ from .text import bare, read_file, variable
 
 MACHINE_FILE = Path("/etc/tenure/client.toml")
 _KEYS = ("endpoints", "urls", "api_key", "zone", "discovery")
-_SWITCHES = {"true": True, "on": True, "1": True, "false": False, "off": False, "0": False}
+_SWITCHES = {
+    **dict.fromkeys(("true", "yes", "on", "1"), True),
+    **dict.fromkeys(("false", "no", "off", "0"), False),
+}
 
 
 def switch(name: str, text: str | None) -> bool | None:
@@ -30,19 +33,21 @@ class SettingsFile:
         self.path = path
         try:
             self._table = tomllib.loads(data.decode("utf-8-sig"))
+            for key, value in self._table.items():
+                _refuse_settings_in(key, value)
             lists = (self._list("urls", is_native=False), self._list("endpoints", is_native=True))
             self._lists = [each for each in lists if each]
             self.listed(needs_tls=False)
             self._api_key, self.zone = self._text("api_key"), self._text("zone")
             self.discovery = switch("`discovery`", bare(str(self._table.get("discovery", ""))))
         except ValueError as error:
-            raise ValueError(_without_secrets(f"{path}: {error}")) from None
+            raise ValueError(_without_secrets(f"correct {path}: {error}")) from None
+        if "zone" in self._table and not self.zone:
+            log_once(f"{path}: the empty `zone` is ignored: name a zone, or remove the line")
         for key in self._table:
             if key not in _KEYS:
-                known = ", ".join(_KEYS)
-                log_once(
-                    _without_secrets(f"{path}: `{key}` is ignored, since it is none of {known}")
-                )
+                cure = f"remove it, or write one of {', '.join(_KEYS)}"
+                log_once(_without_secrets(f"{path}: `{key}` is ignored: {cure}"))
 
     def _text(self, key: str) -> str | None:
         value = self._table.get(key, "")
@@ -80,30 +85,65 @@ class SettingsFile:
         try:
             return ApiKey(self._api_key or "", self.path.absolute().parent)
         except (OSError, ValueError) as error:
-            raise ValueError(_without_secrets(f"{self.path}: `api_key`: {error}")) from None
+            raise ValueError(_without_secrets(f"correct {self.path}: `api_key`: {error}")) from None
+
+
+def _refuse_settings_in(name: str, value: object) -> None:
+    """A `zone` that is ignored in a table would leave the client in another zone."""
+    for each in value if isinstance(value, list) else ():
+        _refuse_settings_in(name, each)
+    for key, each in value.items() if isinstance(value, dict) else ():
+        if key in _KEYS:
+            raise ValueError(f"`{key}` is in the table `{name}`: move it out, to the first lines")
+        _refuse_settings_in(name, each)
 
 
 def _without_secrets(message: str) -> str:
     return re.sub(r"tnr_\w+", "tnr_…", message)
 
 
-def settings_files() -> Iterator[SettingsFile]:
-    """The files that exist, the more important one first."""
-    folders = (variable("XDG_CONFIG_HOME") or "", os.path.expanduser("~/.config"))
-    if folder := next(filter(os.path.isabs, folders), None):
-        login = Path(folder, "tenure/client.toml")
-        try:
-            data = read_file(login)
-        except OSError:  # HOME may be that of another account
-            pass
-        else:
-            yield SettingsFile(login, data)
+def settings_files(is_needed: Callable[[], bool]) -> Iterator[SettingsFile]:
+    """The files that exist, the more important one first. One that `is_needed` must be readable."""
+    base = variable("XDG_CONFIG_HOME") or ""
+    login = Path(base, "tenure/client.toml")
+    if not login.is_absolute():
+        base = os.path.expanduser("~")
+        login = Path(base, ".config/tenure/client.toml")
+    if login.is_absolute() and _may_enter(base):
+        yield from _if_present(login, is_needed)
+    elif login.is_absolute() and is_needed():
+        log_once(
+            f"this account may not enter {base}, so a zone or an address in {login} is ignored: "
+            "set HOME and XDG_CONFIG_HOME to folders of its own"
+        )
     named = variable("TENURE_CLIENT_FILE")
-    if named or os.path.exists(MACHINE_FILE):
-        path = Path(os.path.expanduser(named)) if named else MACHINE_FILE
-        try:
-            data = read_file(path)
-        except OSError as error:
-            what = f"{path}, which TENURE_CLIENT_FILE names" if named else path
-            raise ValueError(f"cannot read {what}: {error.strerror}") from None
+    path = Path(os.path.expanduser(named)) if named else MACHINE_FILE
+    yield from _if_present(path, is_needed, is_named=bool(named))
+
+
+def _may_enter(folder: str) -> bool:
+    try:
+        os.stat(os.path.join(folder, "."))
+    except OSError as error:
+        return not isinstance(error, PermissionError)
+    return True
+
+
+def _if_present(
+    path: Path, is_needed: Callable[[], bool], is_named: bool = False
+) -> Iterator[SettingsFile]:
+    try:
+        data = read_file(path)
+    except (FileNotFoundError, NotADirectoryError):
+        if is_named:
+            raise ValueError(
+                f"cannot read {path}, which TENURE_CLIENT_FILE names: create it, or name /dev/null"
+            ) from None
+    except OSError as error:
+        if is_needed():
+            raise ValueError(
+                f"cannot read {path}, which may name the zone: {error.strerror}; let this account "
+                "read it, or set TENURE_ENDPOINTS and TENURE_ZONE"
+            ) from None
+    else:
         yield SettingsFile(path, data)

@@ -32,7 +32,9 @@ class Settings:
             discovery = switch("TENURE_DISCOVERY", variable("TENURE_DISCOVERY"))
         self._discovery = discovery
         self._file_of_key: SettingsFile | None = None
-        self._read_files()
+        self._file_of_zone: SettingsFile | None = None
+        for file in settings_files(lambda: not self._addresses or not self.zone):
+            self._complete_from(file)
         ca = ca or variable("TENURE_CA")
         self._needs_tls = bool(ca or (self.api_key and self.api_key.needs_tls()))
         self.addresses = (self._addresses or _DEV_SERVERS).parse(self._needs_tls)
@@ -62,35 +64,14 @@ class Settings:
             for listed in self._file_of_key.listed(self._needs_tls)
         )
 
-    def _read_files(self) -> None:
-        skipped: list[SettingsFile] = []
-        for file in settings_files():
-            if self._lacks_something_of(file) and not self._has_other_local_server(file):
-                if self._is_about_another_cluster(file):
-                    skipped.append(file)
-                else:
-                    self._complete_from(file)
-        for file in skipped:
-            if file.zone and not self.zone:
-                log_once(
-                    f"{file.path} is skipped, because its API key is of another cluster: its zone "
-                    f"{file.zone} does not apply. Set TENURE_ZONE to choose the zone"
-                )
-
-    def _lacks_something_of(self, file: SettingsFile) -> bool:
-        return bool(
-            (file.addresses and not self._addresses)
-            or (file.has_api_key and not self.api_key)
-            or (file.zone and not self.zone)
-            or (file.discovery is not None and self._discovery is None)
-        )
+    @property
+    def unrelated_file_of_zone(self) -> SettingsFile | None:
+        """The file that gave the zone, if all addresses are on loopback and it lists none."""
+        file = self._file_of_zone
+        return file if file and all(_is_foreign(file, each) for each in self.addresses) else None
 
     def _given(self) -> list[Address]:
         return self._addresses.parse(needs_tls=False) if self._addresses else []
-
-    def _has_other_local_server(self, file: SettingsFile) -> bool:
-        local = (each for each in self._given() if is_loopback(split(each.url).host))
-        return not all(map(file.lists, local))
 
     def _is_about_another_cluster(self, file: SettingsFile) -> bool:
         """During a key rotation, the keys of one cluster name two authorities."""
@@ -100,15 +81,32 @@ class Settings:
             theirs = file.read_api_key().current()
         except ValueError:  # the key of a service, which this account does not need
             return False
-        return authority_of(theirs) != authority_of(self.api_key.current())
+        authorities = {authority_of(theirs), authority_of(self.api_key.current())}
+        return len(authorities - {""}) == 2
 
     def _complete_from(self, file: SettingsFile) -> None:
+        if self._is_about_another_cluster(file):
+            if file.zone and not self.zone:
+                log_once(
+                    f"{file.path} is skipped, because its API key is of another cluster: its zone "
+                    f"{file.zone} does not apply. Set TENURE_ZONE to choose the zone"
+                )
+            return
+        if file.zone and not self.zone:
+            self.zone = file.zone
+            self._file_of_zone = file
+        if any(_is_foreign(file, each) for each in self._given()):
+            return  # a test's own server must not get the API key
         self._addresses = self._addresses or file.addresses
-        self.zone = self.zone or file.zone
         if self._discovery is None:
             self._discovery = file.discovery
         if file.has_api_key and not self.api_key:
             self.api_key, self._file_of_key = file.read_api_key(), file
+
+
+def _is_foreign(file: SettingsFile, address: Address) -> bool:
+    """Whether it is a loopback address that the file does not list."""
+    return is_loopback(split(address.url).host) and not file.lists(address)
 
 
 def _addresses_in_variables() -> AddressList | None:
