@@ -45,9 +45,9 @@ func (c *Client) lockNames(ctx context.Context, names []string, options []Option
 	if err != nil {
 		return nil, err
 	}
-	path := c.lockPath(names[0])
+	path := lockPath(names[0], "")
 	if len(t.modes) > 1 || t.fields["any"] != nil {
-		path = c.root + "/locks"
+		path = "/locks"
 		t.moveToParts()
 	} else if mode := t.modes[names[0]]; mode != "" {
 		t.fields["mode"] = mode
@@ -60,7 +60,7 @@ func (c *Client) lockNames(ctx context.Context, names []string, options []Option
 func (t *terms) moveToParts() {
 	var parts []map[string]any
 	for _, name := range slices.Sorted(maps.Keys(t.modes)) {
-		part := map[string]any{"lock": nameText(name)}
+		part := map[string]any{"lock": name}
 		if t.modes[name] != "" {
 			part["mode"] = t.modes[name]
 		}

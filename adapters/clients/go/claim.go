@@ -7,13 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
-
-// maxWait is the longest wait that a server accepts.
-const maxWait = 24 * time.Hour
 
 // A grant is the answer to a claim that has succeeded.
 type grant struct {
@@ -50,21 +46,21 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 	for {
 		r := &transport.Request{Method: "POST", Path: path, Key: c.transport.NewKey(), Claim: t.body(c.holder)}
 		if t.wait > 0 {
-			r.WaitsUntil = min(end, c.now()+maxWait)
+			r.WaitsUntil = end
 		}
 		lock, g, err := c.claimOnce(ctx, r, t)
 		if err == nil {
 			return lock, g, nil
 		}
 		if _, isRefusal := err.(*Error); !isRefusal || g != nil {
-			c.transport.Withdraw(ctx, r, c.root+"/claims:withdraw", withdrawal, t.isStatic)
+			c.transport.Withdraw(ctx, r, withdrawal, t.isStatic)
 		}
 		if ctx.Err() != nil {
 			return nil, nil, transport.ContextError(ctx)
 		}
 		// The grant ended before the client could use it.
 		isMissed := hasCode(err, "over", "not-held") || errors.Is(err, ErrLost)
-		isLongWait := t.wait > 0 && r.WaitsUntil < end && hasCode(err, "wait-timeout", "no-item")
+		isLongWait := end-r.Key.Created() > transport.MaxWait && hasCode(err, "wait-timeout", "no-item")
 		if !isLongWait && !(isMissed && c.now() < end+c.transport.Patience()) {
 			return nil, nil, err
 		}
@@ -87,7 +83,7 @@ func (c *Client) claimOnce(ctx context.Context, r *transport.Request, t *terms) 
 		return nil, nil, errors.New("tenure: the answer to the claim is no grant: check the addresses of the servers")
 	}
 	l := newLease(ctx, c, g, t, r.Key.Created())
-	if strings.HasSuffix(r.Path, ":take") && g.Item == nil {
+	if strings.HasPrefix(r.Path, "/queues/") && g.Item == nil {
 		return nil, g, l.lost(errors.New("the attempt had ended when its answer arrived"))
 	}
 	if l.isOld(t.wait > 0) {

@@ -104,7 +104,6 @@ type Client struct {
 	transport *transport.Transport
 	log       *slog.Logger
 	holder    string
-	root      string // the path of the zone
 	leases    leases
 }
 
@@ -122,7 +121,7 @@ func New(config Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("tenure: %w", err)
 	}
-	c := &Client{log: cmp.Or(config.Logger, slog.Default()), holder: config.Holder, root: "/v1"}
+	c := &Client{log: cmp.Or(config.Logger, slog.Default()), holder: config.Holder}
 	patience := min(cmp.Or(config.Patience, 30*time.Second), forever)
 	if c.transport, err = transport.New(s, transport.Options{Patience: patience, Log: c.log, Traceparent: config.Traceparent}); err != nil {
 		return nil, fmt.Errorf("tenure: %w", err)
@@ -130,9 +129,6 @@ func New(config Config) (*Client, error) {
 	if c.holder == "" {
 		host, _ := os.Hostname() // without one, the process ID still helps
 		c.holder = fmt.Sprintf("%.100s:%d", host, os.Getpid())
-	}
-	if s.Zone != "" {
-		c.root += "/zones/" + escape(s.Zone)
 	}
 	for _, warning := range s.Warnings {
 		c.log.Warn("tenure: " + warning)

@@ -25,7 +25,7 @@ func (c *Client) AdoptExclusive(ctx context.Context, name, token string) (*Lock,
 	if err != nil {
 		return nil, err
 	}
-	r := &transport.Request{Method: "PATCH", Path: c.lockPath(name), Token: token, Key: c.transport.NewKey(), Claim: map[string]any{"adopt": true}}
+	r := &transport.Request{Method: "PATCH", Path: lockPath(name, ""), Token: token, Key: c.transport.NewKey(), Claim: map[string]any{"adopt": true}}
 	g := new(grant)
 	if _, err := c.send(ctx, r, g); err != nil {
 		return nil, asLoss(name, err)
@@ -79,7 +79,7 @@ func (c *Client) findByToken(ctx context.Context, name, token string) (*grant, *
 		Mode    string
 		Permits int
 	}
-	verify := &transport.Request{Method: "POST", Path: c.lockPath(name) + ":verify", Token: token}
+	verify := &transport.Request{Method: "POST", Path: lockPath(name, ":verify"), Token: token}
 	if _, err := c.send(ctx, verify, &state); err != nil {
 		return nil, nil, err
 	}
@@ -123,7 +123,7 @@ func (c *Client) FindOwned(ctx context.Context, name, owner string) (lock *Owned
 		Held  bool
 		Fence uint64
 	}
-	r := &transport.Request{Method: "POST", Path: c.lockPath(name) + ":verify", Body: map[string]string{"owner": owner}}
+	r := &transport.Request{Method: "POST", Path: lockPath(name, ":verify"), Body: map[string]string{"owner": owner}}
 	if _, err := c.send(ctx, r, &found); err != nil || !found.Held {
 		return nil, false, err
 	}
@@ -159,5 +159,5 @@ func (o *OwnedLock) Release(ctx context.Context) error {
 }
 
 func (o *OwnedLock) request(method string, body any) *transport.Request {
-	return &transport.Request{Method: method, Path: o.client.lockPath(o.name), Body: body, IfMatch: o.fence}
+	return &transport.Request{Method: method, Path: lockPath(o.name, ""), Body: body, IfMatch: o.fence}
 }

@@ -50,7 +50,7 @@ func (c *Client) Verify(ctx context.Context, name string, fence uint64) (bool, e
 		return false, err
 	}
 	var verdict struct{ Held bool }
-	r := &transport.Request{Method: "POST", Path: c.lockPath(name) + ":verify", Body: map[string]uint64{"fence": fence}}
+	r := &transport.Request{Method: "POST", Path: lockPath(name, ":verify"), Body: map[string]uint64{"fence": fence}}
 	_, err := c.send(ctx, r, &verdict)
 	return verdict.Held, err
 }
@@ -74,7 +74,7 @@ func (c *Client) inspect(ctx context.Context, name string) (_ State, index uint6
 			Fence uint64
 		}
 	}
-	a, err := c.send(ctx, &transport.Request{Method: "GET", Path: c.lockPath(name)}, &body)
+	a, err := c.send(ctx, &transport.Request{Method: "GET", Path: lockPath(name, "")}, &body)
 	if err != nil {
 		return State{}, 0, err
 	}
@@ -107,7 +107,7 @@ func watch[T any](ctx context.Context, c *Client, name string, view func(State) 
 // awaitEvent returns when a lock may have changed since a position in the log.
 // Silence is normal here, so only the next read can tell an outage.
 func (c *Client) awaitEvent(ctx context.Context, name string, index uint64) error {
-	path := fmt.Sprintf("%s/events?lock=%s&since=%d&wait=%s", c.root, escape(nameText(name)), index, transport.Millis(pollTime))
+	path := fmt.Sprintf("/events?lock=%s&since=%d&wait=%s", escape(name), index, transport.Millis(pollTime))
 	r := &transport.Request{Method: "GET", Path: path, Poll: pollTime, Patience: transport.FirstTimeout}
 	_, err := c.send(ctx, r, nil)
 	if errors.Is(err, ErrUnavailable) {

@@ -195,7 +195,7 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 
 // request returns a request with the lock token.
 func (l *lease) request(method, suffix string) *transport.Request {
-	return &transport.Request{Method: method, Path: l.client.lockPath(l.name) + suffix, Token: l.token}
+	return &transport.Request{Method: method, Path: lockPath(l.name, suffix), Token: l.token}
 }
 
 // stop ends the context and the renewals, and reports whether it was the first

@@ -19,7 +19,7 @@ func (c *Client) Admit(ctx context.Context, pairs Pairs, options ...Option) (*Lo
 	if err != nil {
 		return nil, err
 	}
-	lock, _, err := c.acquire(ctx, c.root+"/locks", t)
+	lock, _, err := c.acquire(ctx, "/locks", t)
 	return lock, err
 }
 
@@ -27,16 +27,19 @@ func (c *Client) Admit(ctx context.Context, pairs Pairs, options ...Option) (*Lo
 // it applies to: `user, kind="build"` allows max builds at once for each user.
 // The name of an override is "LIMIT/OVERRIDE".
 func (c *Client) SetLimit(ctx context.Context, name, group string, max int) error {
-	return c.call(ctx, &transport.Request{Method: "PUT", Path: c.limitPath(name), Body: map[string]string{"group": group, "max": count(max)}}, nil)
+	return c.call(ctx, &transport.Request{Method: "PUT", Path: limitPath(name), Body: map[string]string{"group": group, "max": count(max)}}, nil)
 }
 
 // RemoveLimit removes a limit or an override.
 func (c *Client) RemoveLimit(ctx context.Context, name string) error {
-	return c.call(ctx, &transport.Request{Method: "DELETE", Path: c.limitPath(name)}, nil)
+	return c.call(ctx, &transport.Request{Method: "DELETE", Path: limitPath(name)}, nil)
 }
 
-func (c *Client) limitPath(name string) string {
-	return c.root + "/limits/" + strings.Replace(escape(name), "%2F", "/overrides/", 1)
+func limitPath(name string) string {
+	if limit, override, ok := strings.Cut(name, "/"); ok {
+		return "/limits/-/overrides/-?name=" + escape(limit) + "&name=" + escape(override)
+	}
+	return "/limits/-?name=" + escape(name)
 }
 
 func count(n int) string {

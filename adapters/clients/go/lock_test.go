@@ -384,6 +384,30 @@ func TestAReleaseAfterCloseLeavesALeaseToItsAdopter(t *testing.T) {
 	Expect(t, adopted.Release(ctx), nil)
 }
 
+func TestCloseTellsTheHolderAndReleasesNothing(t *testing.T) {
+	client := server.Client(t)
+	lock := Must(client.Lock(ctx, t.Name()))
+	derived, cancel := context.WithCancel(lock.Context())
+	defer cancel()
+	Expect(t, client.Close(), nil)
+	Expect(t, context.Cause(derived), tenure.ErrLost)
+	Equal(t, Must(c.Verify(ctx, t.Name(), lock.Fence())), true)
+}
+
+func TestTheReleaseOfALostLockFailsAndLeavesItToItsNextHolder(t *testing.T) {
+	for _, age := range []time.Duration{0, time.Minute} { // at first, only the server knows of the loss
+		client := server.Client(t)
+		suspend := tenure.Suspendable(client)
+		lost := Must(client.Lock(ctx, t.Name()))
+		forceUnlock(t, lost)
+		next := Must(c.Lock(ctx, t.Name()))
+		suspend(age)
+		Expect(t, lost.Release(ctx), tenure.ErrLost)
+		Expect(t, client.Close(), nil)
+		Expect(t, next.Release(ctx), nil)
+	}
+}
+
 func TestAStaticLockIsReleasedAfterClose(t *testing.T) {
 	client := server.Client(t)
 	own := Must(client.Lock(ctx, t.Name(), tenure.Static()))
@@ -462,7 +486,7 @@ func TestALostItemIsFailedOnceAndNotRemoved(t *testing.T) {
 	Expect(t, item.Done(ctx), tenure.ErrLost)
 	Expect(t, item.Release(ctx), tenure.ErrLost)
 	<-m.Requests
-	Equal(t, (<-m.Requests).URL.Path, "/v1/locks/a:fail")
+	Equal(t, (<-m.Requests).RequestURI, "/v1/locks/-:fail?name=a")
 	Equal(t, len(m.Requests), 0)
 }
 
@@ -482,6 +506,13 @@ func TestAnOldKeyIsNotSent(t *testing.T) {
 	Equal(t, (<-m.Requests).Header.Get("Idempotency-Key") == (<-m.Requests).Header.Get("Idempotency-Key"), false)
 }
 
+func TestOnlyAWaitOfMoreThanADayIsClaimedAgain(t *testing.T) {
+	for wait, want := range map[time.Duration]error{24 * time.Hour: tenure.ErrNotAcquired, 25 * time.Hour: nil} {
+		_, err := clientOf(t, 0, NewMock(t, Refuse(409, "wait-timeout"), OK(Granted))).Lock(ctx, "a", tenure.Wait(wait))
+		Expect(t, err, want)
+	}
+}
+
 func TestAGrantThatIsOverIsClaimedAgain(t *testing.T) {
 	m := NewMock(t, Refuse(409, "over"), OK(Granted))
 	Must(clientOf(t, 0, m).Lock(ctx, "a"))
@@ -497,7 +528,7 @@ func TestHeadersZoneAndWarnings(t *testing.T) {
 	Must(client.Push(ctx, "a/b:c", nil))
 	Must(client.Push(ctx, "q", nil))
 	r := <-m.Requests
-	Equal(t, r.RequestURI, "/api/v1/zones/prod/queues/a%2Fb%3Ac/items")
+	Equal(t, r.RequestURI, "/api/v1/zones/prod/queues/-/items?name=a%2Fb%3Ac")
 	Equal(t, r.Header.Get("Authorization"), "Bearer tnr_key")
 	Equal(t, r.Header.Get("Traceparent"), "00-trace")
 	Equal(t, (<-m.Requests).RemoteAddr, r.RemoteAddr)

@@ -63,21 +63,14 @@ func checkNames(names ...string) error {
 	return nil
 }
 
-// lockPath returns the address of a lock.
-func (c *Client) lockPath(name string) string {
-	return c.root + "/locks/" + escape(nameText(name))
+// lockPath returns the address of a lock, with a verb such as ":done" or none.
+// The name is in the query, where no proxy changes it.
+func lockPath(name, verb string) string {
+	return "/locks/-" + verb + "?name=" + escape(name)
 }
 
-// nameText returns the name of a lock in Tenure's syntax.
-func nameText(name string) string {
-	if name == "." || name == ".." { // proxies would remove these paths
-		return Quote(name)
-	}
-	return name
-}
-
-// escape encodes text for a path or a query. Unlike [url.PathEscape], it also
-// encodes the colon, which would begin a verb.
+// escape encodes text for a query, so that it also suits the path of an older
+// server. Unlike [url.PathEscape], it encodes the colon, which would begin a verb.
 func escape(text string) string {
 	return strings.ReplaceAll(url.QueryEscape(text), "+", "%20")
 }

@@ -69,7 +69,7 @@ func (c *Client) Push(ctx context.Context, queue string, data []byte, options ..
 		option(fields)
 	}
 	var pushed struct{ Item string }
-	err := c.call(ctx, &transport.Request{Method: "POST", Path: c.queuePath(queue) + "/items", Body: fields}, &pushed)
+	err := c.call(ctx, &transport.Request{Method: "POST", Path: "/queues/-/items?name=" + escape(queue), Body: fields}, &pushed)
 	return pushed.Item, err
 }
 
@@ -82,7 +82,7 @@ func (c *Client) Take(ctx context.Context, queue string, options ...Option) (*It
 	if t.atLeast > 0 {
 		return nil, errors.New("tenure: an item cannot have a minimum time: leave out AtLeast")
 	}
-	lock, g, err := c.acquire(ctx, c.queuePath(queue)+":take", t)
+	lock, g, err := c.acquire(ctx, "/queues/-:take?name="+escape(queue), t)
 	if err != nil {
 		return nil, err
 	}
@@ -112,8 +112,4 @@ func (i *Item) Fail(ctx context.Context, reason error) error {
 		fields["reason"] = strings.ToValidUTF8(text[:min(len(text), maxReason)], "")
 	}
 	return i.end(ctx, fail, fields, fail)
-}
-
-func (c *Client) queuePath(queue string) string {
-	return c.root + "/queues/" + escape(queue)
 }

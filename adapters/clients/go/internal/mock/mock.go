@@ -2,6 +2,7 @@
 package mock
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -29,7 +30,8 @@ func NewMock(t *testing.T, handlers ...http.HandlerFunc) *Mock {
 	m := &Mock{Requests: make(chan *http.Request, 20_000)}
 	var count atomic.Int64
 	m.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body)
+		body, _ := io.ReadAll(r.Body) // a client may hang up
+		r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, string(body)))
 		turn := count.Load()
 		if r.URL.Path != "/readyz" {
 			turn = count.Add(1) - 1
@@ -40,6 +42,11 @@ func NewMock(t *testing.T, handlers ...http.HandlerFunc) *Mock {
 	t.Cleanup(m.Close)
 	return m
 }
+
+type bodyKey struct{}
+
+// BodyOf returns the body of a request to a [Mock].
+func BodyOf(r *http.Request) string { return r.Context().Value(bodyKey{}).(string) }
 
 // Reply answers with a body of any type.
 func Reply(status int, kind, body string) http.HandlerFunc {
@@ -61,6 +68,11 @@ func Refuse(status int, code string) http.HandlerFunc {
 		outcome = "unknown"
 	}
 	return Reply(status, "application/problem+json", fmt.Sprintf(`{"code":%q,"status":%d,"outcome":%q}`, code, status, outcome))
+}
+
+// RefuseField answers as a server that does not know a field.
+func RefuseField(field string) http.HandlerFunc {
+	return Reply(400, "application/problem+json", fmt.Sprintf(`{"code":"unknown-field","field":%q,"outcome":"not_applied"}`, field))
 }
 
 // HangUp closes the connection.

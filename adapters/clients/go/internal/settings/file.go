@@ -2,55 +2,60 @@ package settings
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 )
 
 // machineFile is a variable for tests.
 var machineFile = "/etc/tenure/client.toml"
 
+var settingNames = []string{"endpoints", "urls", "api_key", "zone", "discovery"}
+
 // readLogin reads what `tenure login` has stored.
 func readLogin() (*source, error) {
-	folder := os.Getenv("XDG_CONFIG_HOME")
+	folder, name := env("XDG_CONFIG_HOME"), "tenure/client.toml"
 	if !filepath.IsAbs(folder) {
-		home, _ := os.UserHomeDir() // without one, the path is not absolute
-		folder = filepath.Join(home, ".config")
+		folder, _ = os.UserHomeDir() // without one, the path is not absolute
+		name = ".config/" + name
 	}
 	if !filepath.IsAbs(folder) {
 		return &source{}, nil
 	}
-	s, err := readFile(filepath.Join(folder, "tenure", "client.toml"))
-	if errors.As(err, new(*fs.PathError)) { // HOME may be that of another account
-		return &source{}, nil
+	s, err := readFile(filepath.Join(folder, name), false)
+	if err == nil && s.unreadable != nil {
+		_, refusal := os.Stat(folder + "/.")
+		s.isOfAnotherAccount = errors.Is(refusal, fs.ErrPermission)
 	}
 	return s, err
 }
 
 func readMachineFile() (*source, error) {
-	if path := env("TENURE_CLIENT_FILE"); path != "" {
-		s, err := readFile(path)
-		if err != nil {
-			return nil, fmt.Errorf("TENURE_CLIENT_FILE: %w", err)
-		}
-		return s, nil
-	}
-	if _, err := os.Stat(machineFile); err != nil {
-		return &source{}, nil
-	}
-	return readFile(machineFile)
+	path := env("TENURE_CLIENT_FILE")
+	return readFile(cmp.Or(path, machineFile), path != "")
 }
 
-func readFile(path string) (*source, error) {
+// readFile leaves it to its caller whether a file that cannot be read is an error.
+func readFile(path string, mustExist bool) (*source, error) {
 	path, err := filepath.Abs(withHome(path)) // the program may change its directory
 	if err != nil {
 		return nil, err
 	}
 	text, err := ReadText(path)
-	if err != nil {
+	switch isMissing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR); {
+	case isMissing && mustExist:
+		return nil, fmt.Errorf("TENURE_CLIENT_FILE: %w: name a file, or %s for none", err, os.DevNull)
+	case isMissing:
+		return &source{}, nil
+	case errors.As(err, new(*fs.PathError)):
+		return &source{unreadable: fmt.Errorf("%w: let this user read the file, or set TENURE_ENDPOINTS and TENURE_ZONE", err)}, nil
+	case err != nil:
 		return nil, err
 	}
 	entries, err := parseTOML(string(text))
@@ -60,7 +65,7 @@ func readFile(path string) (*source, error) {
 	s := &source{file: path}
 	for _, e := range entries {
 		if err := s.set(e); err != nil {
-			return nil, fmt.Errorf("%s, line %d: %s: %w", path, e.line, e.key, err)
+			return nil, fmt.Errorf("%s, line %d: %s: %w", path, e.line, e.name(), err)
 		}
 	}
 	if file, ok := strings.CutPrefix(s.apiKey, "@"); ok && !filepath.IsAbs(withHome(file)) {
@@ -70,7 +75,11 @@ func readFile(path string) (*source, error) {
 }
 
 func (s *source) set(e entry) (err error) {
-	switch e.key {
+	isSetting := func(part string) bool { return slices.Contains(settingNames, part) }
+	if (len(e.key) > 1 || e.value == nil) && slices.ContainsFunc(e.key, isSetting) {
+		return errors.New("a setting cannot be in a table: write it without dots, above the first [table]")
+	}
+	switch e.name() {
 	case "endpoints":
 		s.endpoints, err = addressesOf(e.value, true)
 	case "urls":
@@ -78,16 +87,21 @@ func (s *source) set(e entry) (err error) {
 	case "api_key":
 		s.apiKey, err = textOf(e.value)
 	case "zone":
-		s.zone, err = textOf(e.value)
+		if s.zone, err = textOf(e.value); s.zone == "" {
+			s.warn(e, "is empty, and so ignored: name a zone, or remove the line")
+		}
 	case "discovery":
 		if s.discovery = parseSwitch(fmt.Sprint(e.value)); s.discovery == nil {
 			err = errors.New("write true or false")
 		}
 	default:
-		const known = "endpoints, urls, api_key, zone and discovery"
-		s.warnings = append(s.warnings, withoutSecrets(fmt.Sprintf("%s, line %d: the key %q is ignored: there are %s", s.file, e.line, e.key, known)))
+		s.warn(e, "is ignored: remove it, or write one of "+strings.Join(settingNames, ", "))
 	}
 	return err
+}
+
+func (s *source) warn(e entry, text string) {
+	s.warnings = append(s.warnings, withoutSecrets(fmt.Sprintf("%s, line %d: the key %q %s", s.file, e.line, e.name(), text)))
 }
 
 func textOf(value any) (string, error) {
@@ -99,14 +113,21 @@ func textOf(value any) (string, error) {
 }
 
 func addressesOf(value any, isNative bool) ([]Address, error) {
-	if list, ok := value.([]string); ok {
-		return parseAddresses(list, isNative)
+	list, isList := value.([]any)
+	if !isList {
+		list = []any{value}
 	}
-	text, err := textOf(value)
-	if text == "" {
-		return nil, err
+	var texts []string
+	for _, item := range list {
+		text, err := textOf(item)
+		if err != nil {
+			return nil, err
+		}
+		if isList || text != "" {
+			texts = append(texts, text)
+		}
 	}
-	return parseAddresses([]string{text}, isNative)
+	return parseAddresses(texts, isNative)
 }
 
 // ReadText reads a file, whose path may begin with ~/ for the home directory.

@@ -29,15 +29,22 @@ type Settings struct {
 	CA, Zone  string
 	Discovery bool
 	Warnings  []string
+
+	// DoubtfulZoneFile is the file that names the zone, if all addresses are on loopback
+	// and it lists none. A development server there need not have that zone.
+	DoubtfulZoneFile string
 }
 
 // A source is the arguments, the environment or a file. Zero values are absent.
 type source struct {
-	urls, endpoints  []Address
-	apiKey, ca, zone string
-	discovery        *bool
-	file             string // its path, if it is a file
-	warnings         []string
+	urls, endpoints    []Address
+	apiKey, ca, zone   string
+	discovery          *bool
+	file               string // its path, if it is a file
+	warnings           []string
+	followsAddresses   bool  // an earlier source has given them
+	unreadable         error // why its file could not be read
+	isOfAnotherAccount bool  // the process may not even enter the home directory
 }
 
 // Load takes each setting from the first source that has it.
@@ -56,19 +63,13 @@ func merge(arguments Arguments) (*Settings, error) {
 		return nil, err
 	}
 	s := &Settings{APIKey: func() Key { return "" }}
-	var keySource, skippedZone *source
+	var keySource *source
 	var discovery *bool
 	for _, from := range sources {
 		s.Warnings = append(s.Warnings, from.warnings...)
-		addsMore := s.Addresses == nil || s.Zone == "" && from.zone != "" || discovery == nil && from.discovery != nil
-		if from.file != "" && s.isTestServerFor(from) {
-			continue
-		}
-		// While the token key is rotated, the keys of one cluster name two authorities.
-		if from.file != "" && addsMore && !slices.ContainsFunc(s.Addresses, from.lists) && s.hasAnotherAuthorityThan(from) {
-			if skippedZone == nil && from.zone != "" {
-				skippedZone = from
-			}
+		from.followsAddresses = s.Addresses != nil
+		addsMore := s.Addresses == nil || discovery == nil && from.discovery != nil
+		if from.file != "" && (s.isTestServerFor(from) || addsMore && s.isOfAnotherCluster(from)) {
 			continue
 		}
 		if s.Addresses == nil {
@@ -80,17 +81,41 @@ func merge(arguments Arguments) (*Settings, error) {
 				return nil, from.blame(err)
 			}
 		}
-		s.CA, s.Zone, discovery = cmp.Or(s.CA, from.ca), cmp.Or(s.Zone, from.zone), cmp.Or(discovery, from.discovery)
-	}
-	if skippedZone != nil && s.Zone == "" {
-		const skipped = "%s is skipped, because its API key is of another cluster: its zone %s does not apply. Set TENURE_ZONE to choose the zone"
-		s.Warnings = append(s.Warnings, withoutSecrets(fmt.Sprintf(skipped, skippedZone.file, skippedZone.zone)))
+		s.CA, discovery = cmp.Or(s.CA, from.ca), cmp.Or(discovery, from.discovery)
 	}
 	s.Discovery = discovery == nil || *discovery
+	zoneSource, err := s.chooseZone(sources)
+	if err != nil {
+		return nil, err
+	}
 	if s.IsDefault = s.Addresses == nil; s.IsDefault {
 		s.Addresses, _ = parseAddresses([]string{developmentServers}, false) // they are well-formed
 	}
+	if !slices.ContainsFunc(s.Addresses, func(a Address) bool { return !a.IsLoopback() || zoneSource.lists(a) }) {
+		s.DoubtfulZoneFile = zoneSource.file
+	}
 	return s, s.completeAddresses(keySource)
+}
+
+// chooseZone takes the first zone, and returns its source. Jobs in two zones do not
+// exclude each other, so it passes over no file in silence.
+func (s *Settings) chooseZone(sources []*source) (*source, error) {
+	chosen := &source{}
+	for _, from := range sources {
+		switch isNeeded := s.Zone == "" || !from.followsAddresses; {
+		case isNeeded && from.isOfAnotherAccount:
+			s.Warnings = append(s.Warnings, fmt.Sprintf("the login is skipped, and any zone in it: %v", from.unreadable))
+		case isNeeded && from.unreadable != nil:
+			return nil, from.unreadable
+		case s.Zone != "" || from.zone == "":
+		case from.file != "" && s.isOfAnotherCluster(from):
+			const skipped = "%s is skipped, because its API key is of another cluster: its zone %s does not apply. Set TENURE_ZONE to choose the zone"
+			s.Warnings = append(s.Warnings, withoutSecrets(fmt.Sprintf(skipped, from.file, from.zone)))
+		default:
+			s.Zone, chosen = from.zone, from
+		}
+	}
+	return chosen, nil
 }
 
 // isTestServerFor reports whether an earlier source names a server on loopback
@@ -99,11 +124,12 @@ func (s *Settings) isTestServerFor(file *source) bool {
 	return slices.ContainsFunc(s.Addresses, func(a Address) bool { return a.IsLoopback() && !file.lists(a) })
 }
 
-// hasAnotherAuthorityThan compares an earlier source's key with that of a file.
-// A user who has a key need not be able to read the machine's.
-func (s *Settings) hasAnotherAuthorityThan(file *source) bool {
+// isOfAnotherCluster compares the key in use with that of a file, which the user need
+// not be able to read. While the token key is rotated, the keys of one cluster name
+// two authorities, so the addresses must differ too.
+func (s *Settings) isOfAnotherCluster(file *source) bool {
 	own := s.APIKey().Authority()
-	if own == "" {
+	if own == "" || slices.ContainsFunc(s.Addresses, file.lists) {
 		return false
 	}
 	other, err := readKey(file.apiKey)
@@ -182,7 +208,7 @@ func (s *source) blame(err error) error {
 
 // parseSwitch returns nil if the text is neither on nor off.
 func parseSwitch(text string) *bool {
-	isOn, ok := map[string]bool{"true": true, "on": true, "1": true, "false": false, "off": false, "0": false}[strings.ToLower(text)]
+	isOn, ok := map[string]bool{"true": true, "yes": true, "on": true, "1": true, "false": false, "no": false, "off": false, "0": false}[strings.ToLower(text)]
 	if !ok {
 		return nil
 	}

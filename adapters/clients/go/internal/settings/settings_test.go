@@ -117,16 +117,41 @@ func TestAFileAboutAnotherClusterIsSkipped(t *testing.T) {
 	Equal(t, len(m.gives(Arguments{APIKey: keyOfB, Zone: "own"}, "127.0.0.1:7600", keyOfB, "own", true).Warnings), 0)
 	m.gives(Arguments{URLs: []string{"b"}, APIKey: keyOfB}, "b:7600", keyOfB, "", true)
 	m.gives(Arguments{URLs: []string{"b", "a"}, APIKey: keyOfB}, "b:7600", keyOfB, "prod", true) // as during a rotation
-	m.gives(urls("a", "127.0.0.1:9000"), "a:7600", "", "", true)
 	Equal(t, m.gives(urls("http://127.0.0.1:7600"), "127.0.0.1:7600", keyOfA, "prod", true).Addresses[0].IsUnlisted, false)
 	Equal(t, m.gives(urls("b"), "b:7600", keyOfA, "prod", true).Addresses[0].IsUnlisted, true)
 	m.write(m.login, `api_key = "`+keyOfA+`"`)
 	Equal(t, m.gives(Arguments{}, "127.0.0.1:7600", keyOfA, "", true).Addresses[0].IsUnlisted, true)
 }
 
-func TestWhichFilesMayBeMissingOrUnreadable(t *testing.T) {
+func TestTheZoneOfAFileAppliesToLoopbackButItsOtherSettingsDoNot(t *testing.T) {
 	m := newMachine(t)
-	Expect(t, os.MkdirAll(m.login, 0o700), nil) // even root cannot read a folder
+	m.write(machineFile, `endpoints = "127.0.0.1:7601"`, `api_key = "`+keyOfA+`"`, `zone = "prod"`, `discovery = "No"`)
+	t.Setenv("TENURE_ZONE", " ")
+	Equal(t, m.gives(urls("localhost"), "localhost:7600", "", "prod", true).DoubtfulZoneFile, machineFile)
+	Equal(t, m.gives(urls("localhost", "a"), "localhost:7600", "", "prod", true).DoubtfulZoneFile, "")
+	Equal(t, m.gives(urls("127.0.0.1"), "127.0.0.1:7600", keyOfA, "prod", false).DoubtfulZoneFile, "")
+	Equal(t, m.gives(Arguments{URLs: []string{"localhost"}, Zone: "own"}, "localhost:7600", "", "own", true).DoubtfulZoneFile, "")
+	Mentions(t, m.gives(Arguments{URLs: []string{"localhost"}, APIKey: keyOfB}, "localhost:7600", keyOfB, "", true).Warnings, "zone prod")
+
+	m.write(m.login, `api_key = "`+keyOfB+`"`, `zone = "staging"`)
+	Mentions(t, m.gives(urls("127.0.0.1"), "127.0.0.1:7600", keyOfA, "prod", false).Warnings, m.login, "zone staging")
+	m.write(m.login, `zone = ""`)
+	Mentions(t, m.gives(Arguments{}, "127.0.0.1:7600", keyOfA, "prod", false).Warnings, m.login, `"zone" is empty`)
+}
+
+func TestAnUnreadableFileIsAnErrorUnlessTheAddressesAndTheZoneAreKnown(t *testing.T) {
+	m := newMachine(t)
+	for _, file := range []string{machineFile, m.login} {
+		Expect(t, os.MkdirAll(file, 0o700), nil) // even root cannot read a folder
+		m.fails(urls("a"), file, "TENURE_ZONE")
+		m.fails(Arguments{Zone: "prod"}, file)
+		Equal(t, len(m.gives(Arguments{URLs: []string{"a"}, Zone: "prod"}, "a:7600", "", "prod", true).Warnings), 0)
+	}
+}
+
+func TestWhichFilesMayBeMissing(t *testing.T) {
+	m := newMachine(t)
+	m.write(filepath.Join(m.root, ".config")) // a file in place of a folder
 	m.write(machineFile, `endpoints = "a"`, `api_key = "@missing"`)
 	m.fails(Arguments{}, machineFile, "missing")
 	m.gives(Arguments{APIKey: keyOfA}, "a:7600", keyOfA, "", true)
@@ -141,26 +166,26 @@ func TestWhichFilesMayBeMissingOrUnreadable(t *testing.T) {
 	}
 	t.Setenv("TENURE_CLIENT_FILE", "missing")
 	m.fails(Arguments{}, "TENURE_CLIENT_FILE", "missing")
-	t.Setenv("TENURE_CLIENT_FILE", "")
-	machineFile = m.login
-	m.fails(Arguments{}, machineFile)
 }
 
 func TestTheFormatOfAFile(t *testing.T) {
 	m := newMachine(t)
 	m.write(m.login, "\ufeff# a comment\r", "endpoints = [ # the servers\r", `  'a:7601', # "first"`, `  "b:7601",`, "]\r",
-		`"zone"="pr\u00f6d#1" # a comment`, "urls = []", `endpoint = 'C:\x'`, keyOfA+" = true")
+		`"zone"="pr\u00f6d#1" # a comment`, "urls = []", `endpoint = 'C:\x'`, keyOfA+" = true",
+		"patience = 30", "a . 'b' = [-1.5e3, [true]]", "discovery = 1", "[other]", "patience = 0x1f")
 	s := m.gives(Arguments{}, "a:7600", "", "pröd#1", true)
-	Mentions(t, s.Warnings, m.login, `line 8: the key "endpoint"`)
+	Mentions(t, s.Warnings, m.login, `line 8: the key "endpoint"`, `"patience"`, `"a.b"`, `"other"`, `"other.patience"`)
 	Equal(t, strings.Contains(fmt.Sprint(s.Warnings), "secret1"), false)
 	for _, line := range []string{
-		"[client]", "zone", "zone = prod", `zone = "prod`, `zone = "a" "b"`, `zone = """a"""`, `zone = "\x41"`, "zone = true", "zone = 7", `a.b = "c"`,
+		"[client", "[zone]", "[a] b", "a = 30s", "zone", "zone = prod", `zone = "prod`, `zone = "a" "b"`, `zone = """a"""`, `zone = "\x41"`, "zone = true", "zone = 7", `default.zone = "c"`, `zone.a = "c"`, "discovery = 2", "urls = [1]",
 		`urls = ["a" "b"]`, `urls = ["a"`, "urls = [,]", "urls = false", `urls = "ftp://a"`, `discovery = "maybe"`, "discovery = falsehood", `known = "again"`,
 		"api_key = " + keyOfA, `api_key = ["` + keyOfA + `"]`, `urls = "` + keyOfA + `:x"`,
 	} {
 		m.write(m.login, `known = ""`, line)
 		m.fails(Arguments{}, m.login+", line 2")
 	}
+	m.write(m.login, "[default]", `zone = "prod"`)
+	m.fails(Arguments{}, m.login+", line 2", "table")
 	m.write(m.login, "\xff\xfez\x00")
 	m.fails(Arguments{}, "UTF-16")
 	m.write(m.login, "# a comment\rzone = 'prod'\r")

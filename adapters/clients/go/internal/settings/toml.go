@@ -8,19 +8,24 @@ import (
 	"strings"
 )
 
-// An entry is a key of a TOML file, whose value is a string, a bool or a []string.
+// An entry is a key of a TOML file, or the header of a table.
 type entry struct {
-	key   string
-	value any
+	key   []string // its parts, with those of its table
+	value any      // a string, a word, a []any, or nil for a header
 	line  int
 }
+
+func (e entry) name() string { return strings.Join(e.key, ".") }
+
+// A word is a boolean or a number, as it is written.
+type word string
 
 // The tokens of the part of TOML that a client's file may use.
 var (
 	blankToken   = regexp.MustCompile(`^(\s|#.*)*`)
 	keyToken     = regexp.MustCompile(`^[\w-]+`)
-	equalsToken  = regexp.MustCompile(`^[ \t]*=[ \t]*`)
-	boolToken    = regexp.MustCompile(`^(true|false)`)
+	spaceToken   = regexp.MustCompile(`^[ \t]*`)
+	wordToken    = regexp.MustCompile(`^(true|false|0[xob][[:xdigit:]_]+|[+-]?(inf|nan|(0|[1-9][\d_]*)(\.[\d_]+)?([eE][+-]?[\d_]+)?))`)
 	literalToken = regexp.MustCompile(`^'[^'\n]*'`)
 	basicToken   = regexp.MustCompile(`^"([^"\\\n]|\\[btnfr"\\uU])*"`)
 	lineEndToken = regexp.MustCompile(`^[ \t]*(#.*)?(\r?\n|$)`)
@@ -41,40 +46,62 @@ func parseTOML(text string) ([]entry, error) {
 		return nil, p.fail("it ends with CR alone: save the file with LF or CRLF")
 	}
 	var entries []entry
+	var table []string
 	for p.take(blankToken); p.at < len(p.text); p.take(blankToken) {
-		e := entry{line: p.line()}
+		isHeader := p.takeSign("[")
+		e := entry{line: p.line(), key: p.takeKey()}
 		var ok bool
-		if e.key, ok = p.takeString(); !ok {
-			e.key = p.take(keyToken)
+		switch {
+		case e.key != nil && isHeader && p.takeSign("]"):
+			table, ok = e.key, true
+		case e.key != nil && !isHeader && p.takeSign("="):
+			p.take(spaceToken)
+			e.key = slices.Concat(table, e.key)
+			e.value, ok = p.takeValue()
+		default:
+			return nil, p.fail(`write a setting like zone = "prod"`)
 		}
-		if e.key == "" || p.take(equalsToken) == "" {
-			return nil, p.fail(`write a setting like zone = "prod", without tables`)
-		}
-		if slices.ContainsFunc(entries, func(earlier entry) bool { return earlier.key == e.key }) {
-			return nil, p.fail(e.key + " is set twice: remove one")
-		}
-		if e.value, ok = p.takeValue(); !ok || !lineEndToken.MatchString(p.text[p.at:]) {
+		if !ok || !lineEndToken.MatchString(p.text[p.at:]) {
 			return nil, p.fail(`write the value as "text", 'text', true, false or ["text", "text"]`)
+		}
+		if slices.ContainsFunc(entries, func(earlier entry) bool { return slices.Equal(earlier.key, e.key) }) {
+			return nil, p.fail(e.name() + " is set twice: remove one")
 		}
 		entries = append(entries, e)
 	}
 	return entries, nil
 }
 
+// takeKey returns the parts between the dots of a key, or nil.
+func (p *parser) takeKey() (key []string) {
+	for key == nil || p.takeSign(".") {
+		p.take(spaceToken)
+		part, ok := p.takeString()
+		if !ok {
+			part = p.take(keyToken)
+		}
+		if p.take(spaceToken); part == "" {
+			return nil
+		}
+		key = append(key, part)
+	}
+	return key
+}
+
 func (p *parser) takeValue() (_ any, ok bool) {
-	if word := p.take(boolToken); word != "" {
-		return word == "true", true
+	if text := p.take(wordToken); text != "" {
+		return word(text), true
 	}
 	if !p.takeSign("[") {
 		return p.takeString()
 	}
-	list := []string{}
+	list := []any{}
 	for p.take(blankToken); !p.takeSign("]"); p.take(blankToken) {
-		text, ok := p.takeString()
+		item, ok := p.takeValue()
 		if !ok {
 			return nil, false
 		}
-		list = append(list, text)
+		list = append(list, item)
 		if p.take(blankToken); !p.takeSign(",") {
 			return list, p.takeSign("]")
 		}

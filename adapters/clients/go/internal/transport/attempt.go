@@ -23,16 +23,32 @@ type Answer struct {
 	retryAfter time.Duration
 }
 
-// attempt sends the request once. A refusal has both an answer and an error.
+// errRepeat asks for another attempt at the same server.
+var errRepeat = errors.New("the API key or the zone has changed")
+
+// attempt sends the request to one server. A refusal has both an answer and an error.
 func (c *call) attempt(ctx context.Context, s *server, index uint64) (*Answer, error) {
-	e, err := c.exchange(ctx, index)
+	a, err := c.send(ctx, s, exchange{path: c.r.Path}, index)
+	if needsOlderForm(err) && !c.r.IsRaw {
+		return c.sendOlderForm(ctx, s)
+	}
+	return a, err
+}
+
+// send sends the request once. Of the exchange, only the path and the form are given.
+func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*Answer, error) {
+	root := c.t.zone.root()
+	if !c.r.IsRaw {
+		e.path = root + e.path
+	}
+	err := c.complete(ctx, &e, index)
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
 	}
 	if s.isLearned() {
 		e.header.Set("Tenure-Group", s.host.group)
 	}
-	asksForMembers := s.host.list != c.t.owner && strings.HasPrefix(c.r.Path, "/v1/")
+	asksForMembers := s.host.list != c.t.owner && strings.HasPrefix(e.path, "/v1/")
 	if asksForMembers {
 		e.header.Set("Tenure-Members", c.t.memberList.knownVersion())
 	}
@@ -50,14 +66,20 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*Answer, e
 		c.t.followOwner(s, res)
 	}
 	a, err := c.read(ctx, s, res, sent)
+	if err == errStillWaiting && c.r.WaitsUntil != 0 && !e.isOlderForm {
+		err = errAskAgain
+	}
 	if asksForMembers && a != nil {
 		c.t.followMembers(s, res)
-		if !isUnauthenticated(err) && (err == nil || c.isFinal(err)) && c.t.memberList.noteAnswer(c.t.Now()) {
+		if !isUnauthenticated(err) && (err == nil || err == errAskAgain || c.isFinal(err)) && c.t.memberList.noteAnswer(c.t.Now()) {
 			c.log(ctx, slog.LevelWarn, noCluster)
 		}
 	}
 	if isUnauthenticated(err) && res.key != c.t.apiKey() { // its file was replaced, as during a long wait
-		return nil, errReplace
+		return nil, errRepeat
+	}
+	if !c.r.IsRaw && root != defaultRoot && c.leaveMissingZone(ctx, err) {
+		return nil, errRepeat
 	}
 	if s.isLearned() && isUnauthenticated(err) { // not final: a configured server may need no API key
 		return a, errors.New(err.Error())
@@ -65,9 +87,11 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*Answer, e
 	return a, err
 }
 
-func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err error) {
+// complete gives an exchange its method, headers and body.
+func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err error) {
 	r := c.r
-	e = exchange{method: r.Method, path: r.Path, header: http.Header{}, withKey: true, onSend: func() { r.unsettled.Add(1) }}
+	e.method, e.header, e.withKey = r.Method, http.Header{}, true
+	e.onSend = func() { r.unsettled.Add(1) }
 	set := func(name, value string) {
 		// Such as the line end after a token from a file, which no header may contain.
 		if value = strings.Join(strings.FieldsFunc(value, unicode.IsControl), " "); value != "" {
@@ -90,7 +114,10 @@ func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err erro
 	if r.Claim != nil {
 		claim := maps.Clone(r.Claim)
 		if r.WaitsUntil != 0 { // without any wait, the refusal would be "held"
-			claim["wait"] = Millis(max(r.WaitsUntil-c.t.Now(), time.Millisecond))
+			claim["wait"] = Millis(min(max(r.WaitsUntil-c.t.Now(), time.Millisecond), MaxWait))
+			if !e.isOlderForm {
+				claim["ask_again"] = Millis(askAgain)
+			}
 		}
 		body = claim
 	}
@@ -98,21 +125,17 @@ func (c *call) exchange(ctx context.Context, index uint64) (e exchange, err erro
 		set("Content-Type", "application/json")
 		e.body, err = json.Marshal(body)
 	}
-	return e, err
+	return err
 }
 
 // roundTrip is the attempt of a request that does not wait for a lock.
 func (c *call) roundTrip(ctx context.Context, s *server, e exchange) (*response, error) {
 	began := c.t.Now()
-	if !c.r.IsRenewal { // whose attempts outlast their timeout
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.r.Poll+min(c.timeout(), c.deadline-began))
-		defer cancel()
+	timeout := Forever // the attempts of a renewal outlast their timeout
+	if !c.r.IsRenewal {
+		timeout = c.r.Poll + min(c.timeout(), c.deadline-began)
 	}
-	res, err := s.roundTrip(ctx, e)
-	if err != nil && ctx.Err() != nil {
-		return nil, errTimeout
-	}
+	res, err := s.roundTripWithin(ctx, timeout, e)
 	if err == nil && c.r.Poll == 0 {
 		c.t.latency.Store(int64(c.t.Now() - began))
 	}
@@ -121,9 +144,9 @@ func (c *call) roundTrip(ctx context.Context, s *server, e exchange) (*response,
 
 func (c *call) read(ctx context.Context, s *server, res *response, sent time.Duration) (*Answer, error) {
 	var body struct {
-		Code, Detail, Outcome string
-		Warnings              []string
-		RetryAfter            int64 `json:"retry_after_ms"`
+		Code, Detail, Field, Outcome string
+		Warnings                     []string
+		RetryAfter                   int64 `json:"retry_after_ms"`
 	}
 	kind := res.header.Get("Content-Type")
 	isRefusal := strings.HasPrefix(kind, "application/problem+json")
@@ -149,7 +172,7 @@ func (c *call) read(ctx context.Context, s *server, res *response, sent time.Dur
 		if body.Outcome == "not_applied" {
 			c.r.unsettled.Add(-1)
 		}
-		refusal := &Refusal{Code: body.Code, Detail: body.Detail, Status: res.status, Body: res.body}
+		refusal := &Refusal{Code: body.Code, Detail: body.Detail, Status: res.status, Body: res.body, field: body.Field}
 		switch { // the server's advice is for the command line
 		case !isUnauthenticated(refusal):
 		case c.t.apiKey() == "":

@@ -53,7 +53,7 @@ func (c *client) do(ctx context.Context, r *Request) error {
 }
 
 func (c *client) push() error {
-	return c.do(ctx, &Request{Method: "POST", Path: "/v1/queues/q/items", Key: c.NewKey()})
+	return c.do(ctx, &Request{Method: "POST", Path: "/queues/-/items?name=q", Key: c.NewKey()})
 }
 
 func (c *client) raw() error {
@@ -62,11 +62,11 @@ func (c *client) raw() error {
 
 // renew sends a renewal with this first timeout.
 func (c *client) renew(timeout time.Duration) error {
-	return c.do(ctx, &Request{Method: "PATCH", Path: "/v1/locks/a", IsRenewal: true, Timeout: timeout, Patience: 50 * timeout})
+	return c.do(ctx, &Request{Method: "PATCH", Path: "/locks/-?name=a", IsRenewal: true, Timeout: timeout, Patience: 50 * timeout})
 }
 
 func (c *client) newClaim() *Request {
-	return &Request{Method: "POST", Path: "/v1/locks/a", Key: c.NewKey(), Claim: map[string]any{}, WaitsUntil: c.Now() + Forever}
+	return &Request{Method: "POST", Path: "/locks/-?name=a", Key: c.NewKey(), Claim: map[string]any{}, WaitsUntil: c.Now() + Forever}
 }
 
 func (c *client) wait(ctx context.Context) error { return c.do(ctx, c.newClaim()) }

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -10,7 +11,8 @@ import (
 )
 
 const (
-	maxIdle     = 32
+	// Each waiting claim returns its connection between two requests, and all may do so at once.
+	maxIdle     = math.MaxInt
 	maxIdleTime = 50 * time.Second // a server closes a connection after 60 s
 )
 

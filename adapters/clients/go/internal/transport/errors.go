@@ -26,6 +26,7 @@ type Refusal struct {
 	Code, Detail string
 	Status       int
 	Body         []byte
+	field        string
 }
 
 func (r *Refusal) Error() string { return fmt.Sprintf("%s (%s)", r.Detail, r.Code) }
@@ -43,7 +44,7 @@ func (a foreignAnswer) Error() string {
 	return fmt.Sprintf("status %d, and not an answer of Tenure", a.status)
 }
 
-// An invalidRequest cannot be written as HTTP.
+// An invalidRequest cannot be written as HTTP, or was changed on its way.
 type invalidRequest struct{ error }
 
 // ContextError returns an error that matches both the error and the cause of a

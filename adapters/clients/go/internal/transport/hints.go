@@ -19,7 +19,7 @@ const (
 	maxMembers       = 64
 	maxGroupLength   = 256
 	maxAddressLength = 260
-	// maxListAge is how long a client that holds or waits goes without news of the members.
+	// maxListAge is how long a client that holds a lease goes without news of the members.
 	maxListAge = time.Minute
 
 	noCluster = "tenure: no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude " +
@@ -36,7 +36,8 @@ type memberList struct {
 	mu           sync.Mutex
 	version      string
 	currentUntil time.Duration
-	needsDev     bool // no cluster is configured, and neither has a server said `dev`, nor has the client warned
+	isDev        bool
+	needsDev     bool // no cluster is configured, and no server has answered yet
 }
 
 func (m *memberList) knownVersion() string {
@@ -45,12 +46,18 @@ func (m *memberList) knownVersion() string {
 	return cmp.Or(m.version, "0")
 }
 
+func (m *memberList) isOfDevServer() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.isDev
+}
+
 // noteAnswer takes note of an answer that would have had a newer list. It reports
 // whether the client must warn that it has no cluster.
 func (m *memberList) noteAnswer(now time.Duration) (mustWarn bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	mustWarn = m.needsDev
+	mustWarn = m.needsDev && !m.isDev
 	m.currentUntil, m.needsDev = now+maxListAge, false
 	return mustWarn
 }
@@ -80,7 +87,7 @@ func (t *Transport) followMembers(from *server, res *response) {
 	m := &t.memberList
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.version, m.currentUntil, m.needsDev = list.Version, t.Now()+maxListAge, m.needsDev && !list.Dev
+	m.version, m.currentUntil, m.isDev = list.Version, t.Now()+maxListAge, list.Dev
 	if addresses, ok := parseHint(list.Group, list.Addresses, maxMembers, from.host.Address); ok && t.discovery {
 		t.members.learn(list.Group, slices.DeleteFunc(addresses, t.isConfigured))
 	}

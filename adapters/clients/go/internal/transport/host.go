@@ -14,6 +14,22 @@ import (
 // lookupInterval is the least time between two lookups of a name.
 const lookupInterval = time.Second
 
+// A lookup asks for the IP addresses of a name in the background. Several calls share it.
+type lookup struct {
+	began time.Duration
+	done  chan struct{}
+	err   error
+}
+
+func (l *lookup) isDone() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}
+
 // A host is an address that the client knows, with a server for each IP address
 // of its name. It keeps these until a lookup finds others.
 type host struct {
@@ -24,8 +40,7 @@ type host struct {
 
 	mu       sync.Mutex
 	resolved []*server // until a lookup succeeds, one server without an IP address
-	lookup   *probe    // the last one, or nil
-	lookedUp time.Duration
+	lookup   *lookup   // the last one, or nil
 	isClosed bool
 }
 
@@ -70,11 +85,16 @@ func (h *host) awaitLookup(ctx context.Context, timeout time.Duration) error {
 }
 
 // refresh looks the name up in the background, unless a lookup is running or recent.
-func (h *host) refresh() *probe {
+func (h *host) refresh() *lookup {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.isIP() && (h.lookup == nil || h.lookup.isDone() && h.t.Now() >= h.lookedUp+lookupInterval) {
-		h.lookup, h.lookedUp = startProbe(h.update), h.t.Now()
+	if !h.isIP() && (h.lookup == nil || h.lookup.isDone() && h.t.Now() >= h.lookup.began+lookupInterval) {
+		l := &lookup{began: h.t.Now(), done: make(chan struct{})}
+		h.lookup = l
+		go func() {
+			defer close(l.done)
+			l.err = h.update()
+		}()
 	}
 	return h.lookup
 }

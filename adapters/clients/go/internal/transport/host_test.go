@@ -120,7 +120,7 @@ func TestARequestLeavesASilentAddressWhenItsNameHasAnother(t *testing.T) {
 		n.resolve = func(context.Context, string) ([]string, error) { <-repeated; return []string{"127.0.0.2"}, nil }
 		n.hosts[0].refresh()
 		n.latency.Store(int64(maxTimeout))
-		call := newCall(ctx, n.Transport, &Request{Method: "PATCH", Path: "/v1/locks/a", IsRenewal: isRenewal, Patience: maxTimeout})
+		call := newCall(ctx, n.Transport, &Request{Method: "PATCH", Path: "/locks/-?name=a", IsRenewal: isRenewal, Patience: maxTimeout})
 		call.failures[n.configured()[0]] = errTimeout // its first attempt; the second would use up the patience
 		_, err := call.do(t.Context())
 		Expect(t, err, nil)

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -152,9 +151,7 @@ func (l *learned) checkHost(h *host) {
 }
 
 func (l *learned) check(s *server) {
-	ctx, cancel := context.WithTimeout(l.t.background, checkTimeout)
-	defer cancel()
-	res, err := s.roundTrip(ctx, exchange{method: "GET", path: "/readyz"})
+	res, err := s.roundTripWithin(l.t.background, checkTimeout, exchange{method: "GET", path: "/readyz"})
 	if err == nil && (res.status != http.StatusOK || res.header.Get("Tenure-Group") != s.host.group) {
 		err = errOtherGroup
 	}

@@ -403,23 +403,6 @@ func TestWithoutDiscoveryTheOwnerIsNotUsed(t *testing.T) {
 	Equal(t, client.owner.hasHosts(), false)
 }
 
-func TestAWaitingClaimAsksForTheMembers(t *testing.T) {
-	t.Parallel()
-	asked := make(chan struct{})
-	home := newMember(t, httptest.NewServer, ready("Home"), func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/v1/me" {
-			close(asked)
-		}
-		select {
-		case <-asked:
-			served(w, r)
-		case <-r.Context().Done():
-		}
-	})
-	client := newClient(t, settings.Arguments{URLs: []string{home.URL}}, Options{})
-	Expect(t, client.wait(ctx), nil)
-}
-
 func TestWithoutSettingsTheClientWarnsOnceUnlessTheServerIsForDevelopment(t *testing.T) {
 	for _, test := range []struct {
 		handler   http.HandlerFunc

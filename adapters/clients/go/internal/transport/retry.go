@@ -40,10 +40,6 @@ type call struct {
 	// It has left an attempt for a server that was found. It does so only once,
 	// since one that fails requests would leave a slow server no time to answer.
 	hasLeft bool
-
-	// For a waiting claim:
-	connAge  time.Duration // at which its connection is replaced
-	closeOld func()        // closes the connection that is being replaced
 }
 
 // A round has one attempt at each configured server.
@@ -56,7 +52,7 @@ type round struct {
 type attemptFunc func(ctx context.Context, s *server, index uint64) (*Answer, error)
 
 func newCall(ctx context.Context, t *Transport, r *Request) *call {
-	c := &call{t: t, r: r, pause: firstPause, connAge: firstConnAge, failures: map[*server]error{}}
+	c := &call{t: t, r: r, pause: firstPause, failures: map[*server]error{}}
 	c.patience = cmp.Or(r.Patience, t.Patience())
 	c.deadline, c.silence = t.Now()+c.patience, c.patience/3
 	if deadline, ok := ctx.Deadline(); ok {
@@ -69,11 +65,6 @@ func (c *call) do(ctx context.Context) (*Answer, error) {
 	if c.r.IsRenewal {
 		return c.runOverlapping(ctx)
 	}
-	defer func() {
-		if c.closeOld != nil {
-			c.closeOld()
-		}
-	}()
 	return c.run(ctx, c.attemptUntilFound)
 }
 
@@ -136,7 +127,12 @@ func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
 		case ctx.Err() != nil:
 			c.t.noteInterruption(s)
 			continue
-		case err == errReplace, hasCode(err, "late") && c.index().Load() != index:
+		case err == errAskAgain:
+			if c.continueWait(s); c.isOver() {
+				c.failures[s] = errStillWaiting
+			}
+			continue
+		case err == errRepeat, hasCode(err, "late") && c.index().Load() != index:
 			continue
 		}
 		c.noteFailure(ctx, s, a, err)

@@ -22,7 +22,7 @@ func TestFailuresMoveToTheNextServerWithTheSameKey(t *testing.T) {
 		bad, good := NewMock(t, failure), NewMock(t, OK(Granted))
 		client := clientOf(t, 0, bad, good)
 		Expect(t, client.push(), nil)
-		Must(client.Send(ctx, &Request{Method: "DELETE", Path: "/v1/locks/a", Token: "1.0", Key: client.NewKey()}, nil))
+		Must(client.Send(ctx, &Request{Method: "DELETE", Path: "/locks/-?name=a", Token: "1.0", Key: client.NewKey()}, nil))
 		Equal(t, len(bad.Requests), 1)
 		Equal(t, (<-good.Requests).Header.Get("Idempotency-Key"), (<-bad.Requests).Header.Get("Idempotency-Key"))
 		Equal(t, (<-good.Requests).Header.Get("Sent-After"), "") // the release
@@ -113,57 +113,6 @@ func TestARefusalOfAReplacedAPIKeyIsRepeatedWithTheNewOne(t *testing.T) {
 	Expect(t, newClient(t, settings.Arguments{URLs: []string{m.URL}, APIKey: "@" + file}, Options{}).wait(ctx), nil)
 }
 
-func TestAHealthyWaitForgetsEarlierFailures(t *testing.T) {
-	t.Parallel()
-	checks := make(chan struct{}, 100)
-	lagging := NewMock(t, Refuse(401, "unauthenticated"), served)
-	restarting := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/readyz" {
-			checks <- struct{}{}
-			served(w, r)
-			return
-		}
-		for range 2 { // the second follows only after the first has passed
-			select {
-			case <-checks:
-			case <-r.Context().Done():
-				return
-			}
-		}
-		HangUp(w, r)
-	})
-	client := newClient(t, settings.Arguments{URLs: []string{lagging.URL, restarting.URL}, APIKey: "tnr_new", Discovery: new(bool)}, Options{})
-	client.latency.Store(int64(maxTimeout)) // so that no check times out
-	Expect(t, client.wait(ctx), nil)
-}
-
-func TestAWaitOutlastsItsPatienceAndASuspend(t *testing.T) {
-	t.Parallel()
-	checks, suspends := make(chan *http.Request, 100), make(chan func(time.Duration), 1)
-	m := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/readyz" {
-			checks <- r
-			OK(`{"status":"ready"}`)(w, r)
-			return
-		}
-		(<-suspends)(time.Hour)
-		for range 3 {
-			select {
-			case check := <-checks:
-				if check.Header.Get("Authorization") == "" {
-					t.Error("a proxy would refuse the check, which has no API key")
-				}
-			case <-r.Context().Done():
-				return
-			}
-		}
-		OK(Granted)(w, r)
-	})
-	client := newClient(t, settings.Arguments{URLs: []string{m.URL}, APIKey: "tnr_key", Discovery: new(bool)}, Options{Patience: 2 * time.Second})
-	suspends <- client.suspend
-	Expect(t, client.wait(ctx), nil)
-}
-
 func TestNoIdleConnectionIsUsedAfterAFailure(t *testing.T) {
 	t.Parallel()
 	for _, failure := range []http.HandlerFunc{Refuse(503, "not-ready"), Reply(502, "text/html", ""), Silence} {
@@ -205,7 +154,7 @@ func (c *client) sendUntilServed(t *testing.T, newRequest func() *Request) {
 	t.Fatal("no request was served")
 }
 
-func newRead() *Request { return &Request{Method: "GET", Path: "/v1/locks/a"} }
+func newRead() *Request { return &Request{Method: "GET", Path: "/locks/-?name=a"} }
 
 func TestShortCallsLeaveAFrozenServer(t *testing.T) {
 	t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"net/http/httptrace"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"tenure.invalid/tenure.git/adapters/clients/go/internal/settings"
 )
@@ -19,17 +20,17 @@ const maxBody = 64 << 20
 
 // A server is one IP address of a host.
 type server struct {
-	host      *host
-	ip        string       // or "" if the host's name is not resolved yet
-	httpPort  atomic.Int64 // the port at which Tenure has answered, or 0
-	answered  atomic.Int64 // the time of the last sign of health
-	isSuspect atomic.Bool  // an attempt has failed since the idle connections were closed
+	host       *host
+	ip         string       // or "" if the host's name is not resolved yet
+	httpPort   atomic.Int64 // the port at which Tenure has answered, or 0
+	answered   atomic.Int64 // the time of the last sign of health
+	isSuspect  atomic.Bool  // an attempt has failed since the idle connections were closed
+	isChecking atomic.Bool
 
 	mu        sync.Mutex
 	pool      *http.Transport
 	authority string // of the API key for which the pool's connections were checked
 	isClosed  bool
-	probe     *probe // the last check, or nil
 }
 
 // An exchange is one HTTP request.
@@ -37,8 +38,8 @@ type exchange struct {
 	method, path string
 	header       http.Header
 	body         []byte
-	withKey      bool // the API key
-	needsNewConn bool
+	withKey      bool   // the API key
+	isOlderForm  bool   // for a server before version 0.4
 	onSend       func() // if not nil, called just before the request is written
 }
 
@@ -65,6 +66,17 @@ func (s *server) String() string {
 // for the handshake to decide.
 func (s *server) mayGetKey() bool {
 	return s.host.Scheme == "https" || !s.host.IsUnlisted
+}
+
+// roundTripWithin fails with errTimeout after a time, or if ctx ends.
+func (s *server) roundTripWithin(ctx context.Context, timeout time.Duration, e exchange) (*response, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	res, err := s.roundTrip(ctx, e)
+	if err != nil && ctx.Err() != nil {
+		return nil, errTimeout
+	}
+	return res, err
 }
 
 // roundTrip sends a request to the HTTP port, which it finds if necessary.
@@ -104,7 +116,7 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *re
 	if e.withKey && key != "" && s.mayGetKey() {
 		req.Header.Set("Authorization", "Bearer "+string(key))
 	}
-	pool := s.poolFor(key.Authority(), e.needsNewConn)
+	pool := s.poolFor(key.Authority())
 	defer s.closeIfDone(pool)
 	if res, err = readAll(pool.RoundTrip(req)); err == nil {
 		res.key = key
@@ -141,12 +153,7 @@ func (s *server) suspect() {
 }
 
 // poolFor returns connections that were checked for a key with this authority.
-func (s *server) poolFor(authority string, needsNewConn bool) *http.Transport {
-	if needsNewConn {
-		unpooled := newPool(s, authority)
-		unpooled.DisableKeepAlives = true
-		return unpooled
-	}
+func (s *server) poolFor(authority string) *http.Transport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if isSuspect := s.isSuspect.Swap(false); s.pool != nil && (isSuspect || authority != s.authority) {

@@ -45,6 +45,7 @@ type Transport struct {
 	owner      *learned
 	members    *learned
 	memberList memberList
+	zone       zone
 
 	life          context.Context // ends when Close begins
 	endLife       context.CancelFunc
@@ -66,7 +67,8 @@ type Transport struct {
 
 // A Request is what all its attempts have in common.
 type Request struct {
-	Method, Path  string
+	Method        string
+	Path          string // within the zone, unless it is raw. Names are in the query: /locks/-?name=a
 	Body          any
 	Claim         map[string]any // the body of a claim or an adoption, without a wait
 	WaitsUntil    time.Duration  // when the wait of a claim ends, or 0 if it tries once
@@ -105,6 +107,7 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 	t.found = make(chan struct{})
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
 	t.discovery, t.memberList.needsDev = s.Discovery, s.IsDefault
+	t.zone.name, t.zone.doubtfulFile = s.Zone, s.DoubtfulZoneFile
 	for _, a := range s.Addresses {
 		t.hosts = append(t.hosts, newHost(t, a, nil, ""))
 	}

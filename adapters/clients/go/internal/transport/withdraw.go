@@ -23,7 +23,6 @@ type withdrawal struct {
 	ctx         context.Context // the values of the claim's
 	description string
 	isStatic    bool
-	path        string
 	key         Key
 	until       time.Duration // when it is given up
 	end         func()
@@ -37,13 +36,13 @@ type withdrawals struct {
 }
 
 // Withdraw ends a claim in the background, if an attempt may have had an effect.
-// The path is that of claims:withdraw. A static lock would not end by itself.
-func (t *Transport) Withdraw(ctx context.Context, claim *Request, path, description string, isStatic bool) {
+// A static lock would not end by itself.
+func (t *Transport) Withdraw(ctx context.Context, claim *Request, description string, isStatic bool) {
 	if claim.unsettled.Load() <= 0 {
 		return
 	}
 	ended, endTask := make(chan struct{}), t.Begin(description)
-	w := &withdrawal{ctx: context.WithoutCancel(ctx), description: description, isStatic: isStatic, path: path, key: claim.Key}
+	w := &withdrawal{ctx: context.WithoutCancel(ctx), description: description, isStatic: isStatic, key: claim.Key}
 	w.until = t.Now() + CleanupPatience
 	w.end = func() { endTask(); close(ended) }
 	if isStatic {
@@ -108,7 +107,7 @@ func (t *Transport) withdraw(w *withdrawal, triesOnce bool) withdrawalOutcome {
 	ctx, cancel := context.WithCancel(w.ctx)
 	defer cancel()
 	defer context.AfterFunc(t.background, cancel)()
-	r := &Request{Method: "POST", Path: w.path, Key: w.key, OutlivesClose: true, isWithdrawal: true, triesOnce: triesOnce}
+	r := &Request{Method: "POST", Path: "/claims:withdraw", Key: w.key, OutlivesClose: true, isWithdrawal: true, triesOnce: triesOnce}
 	r.Patience = min(max(left, minWithdrawalPatience), CleanupPatience)
 	_, err := t.Send(ctx, r, nil)
 	var refusal *Refusal

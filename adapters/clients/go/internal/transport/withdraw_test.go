@@ -11,8 +11,6 @@ import (
 	"tenure.invalid/tenure.git/adapters/clients/go/internal/settings"
 )
 
-const withdrawPath = "/v1/claims:withdraw"
-
 // abandon withdraws claims whose outcome is unknown.
 func (c *client) abandon(count int, isStatic bool) {
 	var calls sync.WaitGroup
@@ -22,7 +20,7 @@ func (c *client) abandon(count int, isStatic bool) {
 		calls.Add(1)
 		go func() {
 			defer calls.Done()
-			c.Withdraw(ctx, claim, withdrawPath, "a claim", isStatic)
+			c.Withdraw(ctx, claim, "a claim", isStatic)
 		}()
 	}
 	calls.Wait()
@@ -50,7 +48,7 @@ func TestOnlyAClaimThatMayHaveHadAnEffectIsWithdrawn(t *testing.T) {
 		claim := client.newClaim()
 		claim.WaitsUntil = 0
 		Expect(t, client.do(ctx, claim), ErrUnavailable)
-		client.Withdraw(ctx, claim, withdrawPath, "a claim", false)
+		client.Withdraw(ctx, claim, "a claim", false)
 		Equal(t, len(client.Close(time.Minute)), 0)
 		Equal(t, withdrawals.Load(), test.withdrawals)
 	}
@@ -126,7 +124,7 @@ func TestAStaticLockThatMayBeLeftIsNamedBeforeItsWithdrawalEnds(t *testing.T) {
 	for _, name := range []string{"a claim for x", "a claim for y"} {
 		claim := client.newClaim()
 		claim.unsettled.Store(1)
-		client.Withdraw(ctx, claim, withdrawPath, name, true)
+		client.Withdraw(ctx, claim, name, true)
 		Mentions(t, client.tasks.await(0), name)
 		Mentions(t, <-lines, name, "force-unlock")
 	}
