@@ -50,8 +50,3 @@ export async function within<T>(ms: number, promises: Promise<T>[], options: Wai
 
 /** How long a program waits for a cleanup. */
 export const CLEANUP_MS = 1000;
-
-/** Waits at most a second for a cleanup, which then goes on in the background. Its failure is ignored. */
-export async function waitForCleanup(cleanup: Promise<unknown>): Promise<void> {
-    await within(CLEANUP_MS, [cleanup.catch(() => {})]);
-}

@@ -38,10 +38,12 @@ export async function acquire(transport: Transport, withdrawals: Withdrawals, gi
         transport.closed.throwIfAborted();
         const key = newKey(Infinity); // the servers keep it while the claim waits or holds the lock
         const until = Math.min(end, now() + WAIT_MS_MAX);
+        const isWithinWait = now() < end; // if so, a pause of the process does not make this claim the last
         try {
             return await claimWithKey(transport, claim, key, until);
         } catch (error) {
-            const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
+            const hasMissedGrant =
+                hasCode(error, "over", "not-held", "lost") && (isWithinWait || now() < end + transport.patience);
             const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
             // The next claim must not find the missed grant in its way.
             const patience = hasMissedGrant ? Math.min(CLEANUP_MS, claim.deadline - now()) : WITHDRAWAL_MS;
@@ -66,7 +68,7 @@ async function claimWithKey(
     const sent = now();
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
-    const body = () => fieldsOf(claim, rest());
+    const body = () => ({ ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) });
     const request = { method: "POST", path, body, key, wait: rest(), signal, deadline } as const;
     const { body: grant } = await transport.send<GrantBody>(request);
     if (path.endsWith(":take") && !grant.item) throw new LockLost("the attempt had ended when its answer arrived");
@@ -81,10 +83,6 @@ function started(lease: Lease): Lease {
     lease.start();
     lease.signal.throwIfAborted();
     return lease;
-}
-
-function fieldsOf({ fields, ttl }: Claim, wait: number): Claim["fields"] {
-    return { ...fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(wait) };
 }
 
 export interface Verified {

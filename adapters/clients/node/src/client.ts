@@ -17,7 +17,7 @@ import { Transport } from "./net/transport.js";
 import { Withdrawals } from "./withdrawals.js";
 
 /** The fields of a claim on which the client's leases and retries depend. */
-const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async"];
+const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again", "ask_again_ms"];
 /** With these among its `fields`, the client does not know what a claim gets. */
 const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 

@@ -1,6 +1,6 @@
 // "End a lease" of docs/RETRIES.md.
 import { inspect, types } from "node:util";
-import { CLEANUP_MS, waitForCleanup } from "./abort.js";
+import { CLEANUP_MS, within } from "./abort.js";
 import { TenureError, hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { ReleasedBody } from "./openapi.js";
@@ -74,7 +74,7 @@ export class Ending {
         lease.holds();
         lease.stop();
         if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
-            await waitForCleanup(this.#abandon(reason));
+            await within(CLEANUP_MS, [this.#abandon(reason).catch(() => {})]); // it then goes on in the background
             if (verb === "done") throw lease.signal.reason;
             return;
         }
@@ -88,11 +88,12 @@ export class Ending {
     async #release(key: Key, isFirstCall: boolean): Promise<void> {
         const lease = this.#lease;
         // When the lease is over, a release has nothing left to do.
-        const patience = Math.min(lease.patience, Math.max(lease.left, CLEANUP_MS));
+        const patience = Math.min(lease.transport.patience, Math.max(lease.left, CLEANUP_MS));
         // The program's wait for it keeps the process alive.
         const cleanup = { key, patience, isCleanup: true, background: true };
         const released = await this.#sendRelease(cleanup);
-        if (released?.already && isFirstCall && lease.left > 0) lease.lose("it had ended before its release");
+        if (released?.already && isFirstCall && lease.left > 0)
+            lease.lose("it had ended before its release, which freed nothing");
     }
 
     /**

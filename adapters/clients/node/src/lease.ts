@@ -37,7 +37,7 @@ export function lengthOf({ ttl_ms, revoked_ms }: RenewedBody): number {
 export class Lease {
     readonly grant: Grant;
     readonly terms: LeaseTerms;
-    readonly #transport: Transport;
+    readonly transport: Transport;
     readonly #lost = new AbortController();
     readonly #work = new AbortController();
     readonly #stopped = new AbortController();
@@ -53,7 +53,7 @@ export class Lease {
 
     /** `sent` is when the client first sent the claim. */
     constructor(transport: Transport, grant: Grant, terms: LeaseTerms, sent: number) {
-        this.#transport = transport;
+        this.transport = transport;
         this.grant = grant;
         this.terms = terms;
         this.#sent = sent;
@@ -61,11 +61,7 @@ export class Lease {
     }
 
     get log(): Log {
-        return this.#transport.log;
-    }
-
-    get patience(): number {
-        return this.#transport.patience;
+        return this.transport.log;
     }
 
     /** Aborts at the loss. */
@@ -115,10 +111,10 @@ export class Lease {
 
     /** Begins to renew the lease, and to watch for its end. */
     start(): void {
-        const { closed } = this.#transport;
+        const { closed } = this.transport;
         closed.throwIfAborted();
         if (this.#length === Infinity) return;
-        this.#registrations = [onResume(() => this.#tick()), this.#transport.followMembers()];
+        this.#registrations = [onResume(() => this.#tick()), this.transport.followMembers()];
         if (this.terms.renews) this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
     }
@@ -150,8 +146,8 @@ export class Lease {
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>> {
         const { lock, token } = this.grant;
-        const answer = this.#transport.send<Body>({ ...request, path: lockPath(lock) + verb, token });
-        if (request.isCleanup) this.#transport.cleanups.add(answer);
+        const answer = this.transport.send<Body>({ ...request, path: lockPath(lock) + verb, token });
+        if (request.isCleanup) this.transport.cleanups.add(answer);
         return answer;
     }
 

@@ -7,6 +7,10 @@ import type { ItemBody, WriteOnLockRequest } from "./openapi.js";
 import type { ReleaseOptions } from "./options.js";
 import { newKey } from "./net/request.js";
 
+const LOSS_ADVICE = "another client may have had it, so stop the work when `signal` aborts";
+const EXIT_ADVICE =
+    "which may stay held until its ttl ends: await the release. It aborts `signal`, so to exit at a loss use `lossSignal`";
+
 /**
  * Warns about a lock that the program cannot release any more. The renewals go on, because the work may:
  * a `main` that starts a service returns, and optimized code drops a variable that is still in scope.
@@ -55,6 +59,12 @@ export class Lock implements AsyncDisposable {
         return this.#lease.workSignal;
     }
 
+    /** Aborts only with a `LockLost`. Use it for a listener that must not run at a release, such as one that exits. */
+    get lossSignal(): AbortSignal {
+        this.#lease.holds();
+        return this.#lease.signal;
+    }
+
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
     get held(): boolean {
         return !this.#hasLeft && this.#lease.holds();
@@ -80,8 +90,13 @@ export class Lock implements AsyncDisposable {
      */
     release(): Promise<void>; // the last overload is the type of `release` as a callback
     async release(options?: ReleaseOptions): Promise<void> {
-        if (!this.#hasLeft && this.#ending.entries === 1) this.#lease.giveUp();
-        await this.#release(options);
+        if (this.#hasLeft || this.#ending.entries > 1) return this.#release(options);
+        const { log } = this.#lease;
+        if (this.lossSignal.aborted && !this.#lease.isIntact && !this.#ending.verb)
+            log.warnOnce(`the lock ${this.name} (fence ${this.fence}) was lost before its release: ${LOSS_ADVICE}`);
+        const cancelWarning = log.warnAtExit(`the process exits during the release of ${this.name}, ${EXIT_ADVICE}`);
+        this.#lease.giveUp();
+        await this.#release(options).finally(cancelWarning);
     }
 
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
@@ -92,8 +107,7 @@ export class Lock implements AsyncDisposable {
             this.check();
             result = await runBlock(this, this.#wanted, () => work(this));
         } catch (cause) {
-            this.#lease.holds();
-            const loss: unknown = this.#lease.signal.reason;
+            const loss: unknown = this.lossSignal.reason;
             await this.#leave(false, cause).catch((error: unknown) => this.#warnOfFailedEnd(error));
             throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
         }

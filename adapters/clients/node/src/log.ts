@@ -18,6 +18,10 @@ const DEFAULT_LOGGER: Logger = {
 const warningsByLogger = new WeakMap<Logger, Set<string>>();
 const WARNINGS_MAX = 1000;
 
+/** They share one listener, since Node.js warns about more than ten. */
+const atExit = new Set<() => void>();
+const onExit = () => atExit.forEach((warn) => warn());
+
 /** Writes to a logger. A logger that throws does not affect locks. */
 export class Log {
     readonly #logger: Logger;
@@ -33,6 +37,15 @@ export class Log {
         } catch {
             // There is no other place to report it.
         }
+    }
+
+    /** Logs a warning if the process exits before the returned function is called. */
+    warnAtExit(warning: string): () => void {
+        // A process warning is printed in a later tick, which never comes.
+        const isDefault = this.#logger === DEFAULT_LOGGER;
+        const warn = () => (isDefault ? console.error(`TenureWarning: ${warning}`) : this.write("warn", warning));
+        if (atExit.add(warn).size === 1) process.on("exit", onExit);
+        return () => void (atExit.delete(warn) && atExit.size === 0 && process.off("exit", onExit));
     }
 
     /** Logs a warning, unless it has been logged before, for any lock. */

@@ -25,7 +25,7 @@ export function pairsJson<Given>(pairs: Given): Exclude<Given, ReadonlyMap<strin
     return json as Exclude<Given, ReadonlyMap<string, unknown>>;
 }
 
-/** The name in Tenure's syntax. `.` and `..` need quotes to survive in an address. */
+/** The name in Tenure's syntax. Older servers get it in a path, where `.` and `..` need quotes. */
 export function nameText(name: Name): string {
     if (typeof name === "string" && name !== "") return /^\.\.?$/.test(name) ? quote(name) : name;
     const pairs = typeof name === "object" && name && !Array.isArray(name) ? Object.entries(pairsJson(name)) : [];

@@ -3,7 +3,7 @@ import { LockLost, hasCode } from "./errors.js";
 import { lengthOf } from "./lease.js";
 import { type Request, newKey } from "./net/request.js";
 import type { Transport } from "./net/transport.js";
-import type { RenewedBody } from "./openapi.js";
+import type { ReleasedBody, RenewedBody } from "./openapi.js";
 import type { Cancellable, RenewOptions } from "./options.js";
 import { millis, span } from "./time.js";
 
@@ -45,9 +45,10 @@ export class OwnedLock {
         }
     }
 
-    /** Frees the lock. It also succeeds if the grant has ended. */
+    /** Frees the lock. If the grant has ended, it logs a warning. */
     async release({ signal }: Cancellable = {}): Promise<void> {
-        await this.#send("", { method: "DELETE", key: newKey(), signal });
+        const { lock, already } = await this.#send<ReleasedBody>("", { method: "DELETE", key: newKey(), signal });
+        if (already) this.#transport.log.write("warn", `the release of ${lock} freed nothing: the grant had ended`);
     }
 
     async #send<Body>(verb: string, request: Omit<Request, "path">): Promise<Body> {

@@ -1,4 +1,4 @@
-// The pool, the checks of waiting claims, and what requests carry.
+// The pool, timeouts, and what requests carry.
 import assert from "node:assert/strict";
 import { EventEmitter, getEventListeners, once } from "node:events";
 import type { Socket } from "node:net";
@@ -19,24 +19,22 @@ test("clients share their connections, and `close` ends the idle ones", async (t
     ]);
 });
 
-test("waiting claims share one listener of their signal, and the check of a server that is not ready", async (t) => {
+test("waiting claims share one listener of their signal, and leave a silent server", async (t) => {
     const cancel = new AbortController();
-    const unready = await mock(t, ({ url }) => (url === "/readyz" ? problem(503, "not-ready") : undefined));
+    const silent = await mock(t, () => {});
     const ready = await mock(t, () => GRANT);
-    const client = new Client({ urls: [unready.urls, ready.urls] });
+    const client = new Client({ urls: [silent.urls, ready.urls] });
     const options = { signal: cancel.signal, renew: false };
     const claims = Promise.all(Array.from({ length: 20 }, () => client.lock("a", options)));
-    await once(unready.server, "request");
+    await once(silent.server, "request");
     assert.equal(getEventListeners(cancel.signal, "abort").length, 1);
     await claims;
-    // A claim whose silence ends after one check has been answered begins the next.
-    assert(unready.seen.filter(({ url }) => url === "/readyz").length < 10);
+    assert.equal(silent.seen.length, 20);
     assert.equal(ready.seen.length, 20);
 });
 
 test("a wait with little patience survives a broken connection", async (t) => {
-    const { urls } = await mock(t, async ({ url, response }, count) => {
-        if (url === "/readyz") return [200, {}];
+    const { urls } = await mock(t, async ({ response }, count) => {
         if (count === 1) return void response.destroy();
         return setTimeout(900, GRANT); // which is longer than the patience
     });
@@ -48,18 +46,6 @@ test("a silent server leaves enough of a short patience for the next", async (t)
     const claim = (wait: number) =>
         new Client({ urls: [silent.urls, ready.urls], patience: 1500 }).lock("a", { wait, renew: false });
     await Promise.all([claim(0), claim(1)]);
-});
-
-test("a wait with little patience checks its server early, even if that has just answered", async (t) => {
-    const events = new EventEmitter();
-    const { urls } = await mock(t, async ({ url, method }) => {
-        if (url === "/readyz") events.emit("checked");
-        if (method === "POST" && url.endsWith("/a")) await once(events, "checked");
-        return GRANT;
-    });
-    const client = new Client({ urls, patience: 600 });
-    await client.push("q", "x");
-    await client.lock("a", { renew: false, signal: AbortSignal.timeout(1900) });
 });
 
 test("after a cancelled request has left a silent server, the next begins at another", async (t) => {

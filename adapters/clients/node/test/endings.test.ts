@@ -123,8 +123,33 @@ test("`release` and `resign` stop the work before a server hears of them", async
     for (const { signal } of [lock, lead]) assert.throws(() => signal.throwIfAborted(), { code: "released" });
     assert.deepEqual(ends(), []);
     await Promise.all(ended);
+    assert(!lock.lossSignal.aborted && !lead.lossSignal.aborted);
     assert.equal(await client.withLock("a", async (own) => (await own.release(), 5)), 5);
     assert.deepEqual(logger.warnings, []);
+});
+
+test("a process that exits at the signal of its own release is told of `lossSignal`", async (t) => {
+    const { urls } = await mock(t, () => GRANT);
+    const program = (signal: string) => `
+    console.error = console.log;
+    const lead = await new tenure.Client({ urls: "${urls}" }).campaign("a", "value");
+    lead.${signal}.addEventListener("abort", () => process.exit());
+    await lead.resign();
+    console.log("resigned");`;
+    assert.match(await runProgram(program("signal")), /^TenureWarning: .* the release of a,.*lossSignal`\n$/);
+    assert.equal(await runProgram(program("lossSignal")), "resigned\n");
+});
+
+test("the release of a lock that has expired logs one warning", async (t) => {
+    const suspend = suspender(t);
+    const { client, server, logger } = await scene(t);
+    server.reply = [200, { already: true }];
+    const lock = await client.lock("a", { renew: false });
+    suspend(30_000);
+    await lock.release();
+    await lock.release();
+    assert.equal(logger.warnings.length, 1);
+    assert.match(logger.warnings[0]!, /a \(fence 7\) was lost before its release/);
 });
 
 test("the release of an entry leaves the signal to the others", async (t) => {

@@ -52,7 +52,7 @@ test("a lost lock is released only after its block, and its item is not done", a
     const suspend = suspender(t);
     const { urls, seen } = await mock(t, () => [200, { ...GRANT[1], item: { item: "1" } }]);
     const client = new Client({ urls });
-    const requests = () => new Set(seen.map(({ response }) => response.req.url));
+    const requests = () => new Set(seen.map(({ url }) => url));
     const work = client.withItem("q", { ttl: "1h" }, async ({ signal }) => {
         suspend(3_600_000);
         await once(signal, "abort", { signal: AbortSignal.timeout(20_000) });

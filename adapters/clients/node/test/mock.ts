@@ -29,7 +29,9 @@ export function folderOf(t: TestContext): string {
 
 export interface Seen {
     method: string;
+    /** The path with its names in it, as a server reads it. `target` is what the client has sent. */
     url: string;
+    target: string;
     headers: IncomingHttpHeaders;
     body: Record<string, unknown>;
     response: ServerResponse;
@@ -39,6 +41,8 @@ export type Reply = [status: number, body: object];
 
 export const PEM = "-----BEGIN CERTIFICATE-----\nMII\n-----END CERTIFICATE-----";
 export const GRANT: Reply = [200, { lock: "a", token: "t", fence: 7, ttl_ms: 30_000, holder: "h", already: false }];
+
+export const WAITING: Reply = [202, { ticket: "1", position: 1, kept: true }];
 
 export function problem(status: number, code: string, outcome?: string): Reply {
     return [status, { status, code, detail: code, outcome }];
@@ -53,7 +57,10 @@ export async function mock(
     const seen: Seen[] = [];
     const serve = async (request: IncomingMessage, response: ServerResponse) => {
         const body = JSON.parse((await text(request).catch(() => "")) || "{}") as Seen["body"];
-        const one = { method: request.method ?? "", url: request.url ?? "", headers: request.headers, body, response };
+        const { method = "", url: target = "", headers } = request;
+        const [path, ...names] = target.split(/[?&]name=/);
+        const url = path!.replace(/(?<=\/)-(?=[/:]|$)/g, (dash) => names.shift() ?? dash);
+        const one = { method, url, target, headers, body, response };
         const [status, answer] = (await reply(one, seen.push(one))) ?? [];
         if (!status) return;
         response.writeHead(status, { "content-type": status < 400 ? "application/json" : "application/problem+json" });

@@ -79,6 +79,20 @@ test("a lock with a delay stays closed after its loss", async () => {
     assert.equal((await client.inspect(name)).state, "delayed");
 });
 
+test("a release that frees nothing logs a warning", async () => {
+    const logger = recorder();
+    const own = new Client({ logger });
+    const lock = await own.lock(randomUUID(), { ttl: "1h", owner: "ann" });
+    const booking = await own.findOwned(lock.name, "ann");
+    const body = { fence: lock.fence, hard: true, reason: "a test" };
+    await own.request("POST", `locks/${lock.name}:force-unlock`, { body });
+    await lock.release();
+    await lock.release();
+    await booking!.release();
+    assert.equal(logger.warnings.filter((text) => text.includes("freed nothing")).length, 2);
+    assert(lock.lossSignal.reason instanceof LockLost);
+});
+
 test("a raw request reaches any route", async () => {
     const name = randomUUID();
     await using lock = await client.lock(name);
@@ -116,7 +130,7 @@ test("modes and fields that contradict the claim are refused", async () => {
     await assert.rejects(client.lock(["a", "b"], { mode: ["cr"] }), /one entry for each lock/);
     await assert.rejects(client.lock(["a", "a"], { mode: ["cr", "ex"] }), /a is named with two modes/);
     await assert.rejects(client.lock("a", { mode: "ex", shared: true }), /leave one out/);
-    for (const name of ["ttl", "ttl_ms", "wait", "wait_ms", "async"])
+    for (const name of ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again"])
         await assert.rejects(client.take("q", { fields: { [name]: 1 } }), RegExp(`fields has ${name},`));
 });
 

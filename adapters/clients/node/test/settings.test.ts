@@ -1,12 +1,12 @@
 // The variables, the login and the machine's file.
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import fs, { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { Agent } from "node:http";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Client, type ClientOptions } from "tenure";
-import { folderOf, mock, recorder, variablesOf } from "./mock.js";
+import { folderOf, mock, problem, recorder, variablesOf } from "./mock.js";
 
 const keyOf = (secret: string, authority: string) => `tnr_${secret.padEnd(32, "0")}_${authority.repeat(32)}`;
 
@@ -45,7 +45,7 @@ test("a key that was issued with TLS switches that on, unless the address has a 
     assert.deepEqual(account(t).client({}, options).urls, ["https://127.0.0.1:1/", "http://127.0.0.1:2/"]);
 });
 
-test("a file about another cluster gives nothing", async (t) => {
+test("a loopback address that a file does not list gets its zone, but not its key", async (t) => {
     const { home, login, client } = account(t);
     const [listed, other] = [await mirror(t), await mock(t, ({ url }) => [200, { item: url }], { ip: "127.0.0.2" })];
     writeFileSync(join(home, ".config/tenure/key"), keyOf("1", "a"));
@@ -54,7 +54,7 @@ test("a file about another cluster gives nothing", async (t) => {
     assert.equal(await push({}), `/v1/zones/shop/queues/q/items Bearer ${keyOf("1", "a")}`);
     assert.equal(await push({ apiKey: "", zone: "" }), "/v1/queues/q/items undefined");
     assert.match(await push({ apiKey: keyOf("2", "a") }), /zones\/shop/);
-    assert.doesNotMatch(await push({ urls: other.urls }), /zones/);
+    assert.match(await push({ urls: other.urls }), /zones\/shop/);
     assert.equal(other.seen[0]!.headers.authorization, undefined);
     rmSync(join(home, ".config/tenure/key"));
     assert.match(await push({ apiKey: keyOf("2", "a") }), /zones\/shop/);
@@ -94,7 +94,7 @@ test("a broken file is named with its line, and without its secret", (t) => {
         assert.throws(() => client(), { name: "TypeError", message });
         assert.throws(() => client(), check);
     };
-    for (const line of [key, `api_key = ${key}`, `api_key = "${key}`, `api_key = "${key}" x`, 'zone = "b"', "[table]"])
+    for (const line of [key, `api_key = ${key}`, `api_key = "${key}`, `api_key = "${key}" x`, 'zone = "b"', "[table"])
         isNamed(`zone = "a"\n${line}\n`, /line 2: /);
     for (const value of ['["a" "b"]', '["a",,]', '["a"', '"\\x"', '"\\U00110000"', '"""a"""', "7601", "trueish"])
         isNamed(`urls = ${value}`, /line 1: /);
@@ -103,20 +103,89 @@ test("a broken file is named with its line, and without its secret", (t) => {
     isNamed(`api_key = "x${key}"`, /not one of Tenure's/);
     isNamed(`discovery = "${key}"`, /discovery must be true or false/);
     isNamed(Buffer.from('\uFEFFzone = "a"', "utf16le"), /UTF-16/);
+    for (const text of ['[default]\nzone = "a"', 'default.zone = "a"', 'zone.name = "a"', "[zone]"])
+        isNamed(text, /zone.* is a table, or in one/);
+    isNamed("urls = [7600]", /urls must be text/);
+    isNamed('discovery = ["on"]', /discovery must be true or false/);
     rmSync(login);
-    mkdirSync(login); // which even root cannot read
-    assert.doesNotThrow(() => client());
-    assert.throws(() => client({ TENURE_CLIENT_FILE: login }), /cannot read/);
     assert.throws(() => client({ TENURE_CLIENT_FILE: `${machine}.gone` }), /machine.toml.gone/);
     assert.throws(() => client({ TENURE_DISCOVERY: "perhaps" }), /TENURE_DISCOVERY/);
+});
+
+test("a file that cannot be read is an error, unless the addresses and the zone are given", (t) => {
+    const { login, client } = account(t);
+    rmSync(login);
+    mkdirSync(login); // which even root cannot read
+    for (const variables of [{}, { XDG_CONFIG_HOME: "/dev/null", TENURE_CLIENT_FILE: login }]) {
+        for (const options of [{ urls: "a" }, { zone: "shop" }])
+            assert.throws(() => client(variables, options), /cannot read .*client.toml/);
+        client(variables, { urls: "a", zone: "shop" });
+    }
+    assert.throws(() => client({ TENURE_CLIENT_FILE: `${login}/gone` }, { urls: "a", zone: "shop" }), /gone/);
+});
+
+test("a home directory that the process may not enter gets a warning", (t) => {
+    const { home, login, client } = account(t);
+    const logger = recorder();
+    for (const name of ["readFileSync", "statSync"] as const) {
+        const original = fs[name] as (path: string) => unknown;
+        t.mock.method(fs, name, (path: string) => {
+            if (path.startsWith(home)) throw Object.assign(new Error(), { code: "EACCES" });
+            return original(path);
+        });
+    }
+    client({ TENURE_CLIENT_FILE: "/dev/null" }, { logger });
+    assert(logger.warnings.join().startsWith(`${login} is skipped`));
+});
+
+test("only a server with --dev at a loopback address that the file does not list may lack its zone", async (t) => {
+    const { machine, client } = account(t);
+    const list = { version: "1", group: "g", addresses: [], dev: true };
+    const { urls } = await mock(t, ({ url, response }) => {
+        response.setHeader("tenure-members", JSON.stringify(list));
+        return url.includes("/zones/") ? problem(404, "unknown-zone") : [200, { item: url }];
+    });
+    const isRefused = (result: Promise<unknown>) => assert.rejects(result, { code: "unknown-zone" });
+    const logger = recorder();
+    writeFileSync(machine, 'zone = "shop"');
+    const own = client({}, { urls, logger });
+    await isRefused(own.request("GET", "/v1/zones/other/locks"));
+    for (const path of await Promise.all([own.push("q", "x"), own.push("q", "x")]))
+        assert.equal(path, "/v1/queues/q/items");
+    assert.equal(logger.warnings.length, 1);
+    assert.match(logger.warnings[0]!, /lacks the zone shop of .*machine.toml/);
+    await isRefused(client({ TENURE_ZONE: "shop" }, { urls }).push("q", "x"));
+    writeFileSync(machine, 'zone = "shop"\nurls = "127.0.0.2:1"');
+    await isRefused(client({}, { urls: [urls, "127.0.0.2:1"] }).push("q", "x"));
+    list.dev = false;
+    await isRefused(client({}, { urls }).push("q", "x"));
+});
+
+test("an empty zone counts as absent, with a warning", async (t) => {
+    const { login, machine, client } = account(t);
+    const { urls } = await mirror(t);
+    const logger = recorder();
+    writeFileSync(login, 'zone = ""');
+    writeFileSync(machine, 'zone = "shop"');
+    assert.match(await client({ TENURE_ZONE: " " }, { urls, logger }).push("q", "x"), /zones\/shop/);
+    assert.match(logger.warnings.join(), /client.toml: the zone is empty/);
+});
+
+test("discovery has several spellings", (t) => {
+    const { machine, client } = account(t);
+    for (const value of ["true", '"Yes"', '"no"', '"OFF"', '"1"', "1", "0"]) {
+        writeFileSync(machine, `discovery = ${value}`);
+        assert.doesNotThrow(() => client());
+    }
 });
 
 test("an unknown setting gets a warning", (t) => {
     const { machine, client } = account(t);
     const logger = recorder();
-    writeFileSync(machine, 'endpoint = "a"\ndiscovery = "OFF"');
+    writeFileSync(machine, 'endpoint = "a"\nport = 7_600\nlist = [1.5, [true]]\na.b = false\n[table]');
     client({}, { logger });
     assert.match(logger.warnings.join(), /machine.toml: the setting endpoint is unknown/);
+    assert.equal(logger.warnings.length, 5);
 });
 
 test("a client without addresses warns once, unless its server runs with --dev", async (t) => {

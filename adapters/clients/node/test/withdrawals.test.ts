@@ -14,8 +14,8 @@ async function scene(t: TestContext, reply: Reply) {
     const events = new EventEmitter();
     const { urls, seen } = await mock(t, ({ url }) => {
         const isWithdrawal = url.endsWith("/claims:withdraw");
-        events.emit(isWithdrawal ? "withdrawal" : url === "/readyz" ? "check" : "claim");
-        return isWithdrawal ? server.reply : url === "/readyz" ? [200, {}] : undefined;
+        events.emit(isWithdrawal ? "withdrawal" : "claim");
+        return isWithdrawal ? server.reply : undefined;
     });
     const logger = recorder();
     const client = new Client({ urls, logger, zone: "shop" });

@@ -11,5 +11,3 @@ export declare function throwIfAborted({ signals }: WaitOptions): void;
 export declare function within<T>(ms: number, promises: Promise<T>[], options?: WaitOptions): Promise<T | undefined>;
 /** How long a program waits for a cleanup. */
 export declare const CLEANUP_MS = 1000;
-/** Waits at most a second for a cleanup, which then goes on in the background. Its failure is ignored. */
-export declare function waitForCleanup(cleanup: Promise<unknown>): Promise<void>;

@@ -4,7 +4,6 @@ exports.CLEANUP_MS = void 0;
 exports.onAbort = onAbort;
 exports.throwIfAborted = throwIfAborted;
 exports.within = within;
-exports.waitForCleanup = waitForCleanup;
 const time_js_1 = require("./time.js");
 /** The callbacks of each signal. They share one listener, since Node.js warns about more than ten. */
 const callbacksBySignal = new WeakMap();
@@ -49,7 +48,3 @@ async function within(ms, promises, options = {}) {
 }
 /** How long a program waits for a cleanup. */
 exports.CLEANUP_MS = 1000;
-/** Waits at most a second for a cleanup, which then goes on in the background. Its failure is ignored. */
-async function waitForCleanup(cleanup) {
-    await within(exports.CLEANUP_MS, [cleanup.catch(() => { })]);
-}

@@ -29,11 +29,12 @@ async function acquire(transport, withdrawals, given) {
         transport.closed.throwIfAborted();
         const key = (0, request_js_1.newKey)(Infinity); // the servers keep it while the claim waits or holds the lock
         const until = Math.min(end, (0, time_js_1.now)() + WAIT_MS_MAX);
+        const isWithinWait = (0, time_js_1.now)() < end; // if so, a pause of the process does not make this claim the last
         try {
             return await claimWithKey(transport, claim, key, until);
         }
         catch (error) {
-            const hasMissedGrant = (0, errors_js_1.hasCode)(error, "over", "not-held", "lost") && (0, time_js_1.now)() < end + transport.patience;
+            const hasMissedGrant = (0, errors_js_1.hasCode)(error, "over", "not-held", "lost") && (isWithinWait || (0, time_js_1.now)() < end + transport.patience);
             const mayWaitLonger = (0, errors_js_1.hasCode)(error, "wait-timeout", "no-item") && until < end;
             // The next claim must not find the missed grant in its way.
             const patience = hasMissedGrant ? Math.min(abort_js_1.CLEANUP_MS, claim.deadline - (0, time_js_1.now)()) : WITHDRAWAL_MS;
@@ -53,7 +54,7 @@ async function claimWithKey(transport, claim, key, until) {
     const sent = (0, time_js_1.now)();
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - (0, time_js_1.now)()) : 0);
-    const body = () => fieldsOf(claim, rest());
+    const body = () => ({ ...claim.fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(rest()) });
     const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
     const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)
@@ -69,9 +70,6 @@ function started(lease) {
     lease.start();
     lease.signal.throwIfAborted();
     return lease;
-}
-function fieldsOf({ fields, ttl }, wait) {
-    return { ...fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(wait) };
 }
 /** Exchanges a grant for one with a new token and fence. Only a retry has the same key, and gets it again. */
 async function adoptExclusively(transport, request, renews) {

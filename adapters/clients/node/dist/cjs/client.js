@@ -14,7 +14,7 @@ const request_js_1 = require("./net/request.js");
 const transport_js_1 = require("./net/transport.js");
 const withdrawals_js_1 = require("./withdrawals.js");
 /** The fields of a claim on which the client's leases and retries depend. */
-const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async"];
+const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again", "ask_again_ms"];
 /** With these among its `fields`, the client does not know what a claim gets. */
 const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 /** A client of one cluster. It connects when it is used. All clients of a process share their connections. */

@@ -62,7 +62,7 @@ class Ending {
         lease.holds();
         lease.stop();
         if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
-            await (0, abort_js_1.waitForCleanup)(this.#abandon(reason));
+            await (0, abort_js_1.within)(abort_js_1.CLEANUP_MS, [this.#abandon(reason).catch(() => { })]); // it then goes on in the background
             if (verb === "done")
                 throw lease.signal.reason;
             return;
@@ -76,12 +76,12 @@ class Ending {
     async #release(key, isFirstCall) {
         const lease = this.#lease;
         // When the lease is over, a release has nothing left to do.
-        const patience = Math.min(lease.patience, Math.max(lease.left, abort_js_1.CLEANUP_MS));
+        const patience = Math.min(lease.transport.patience, Math.max(lease.left, abort_js_1.CLEANUP_MS));
         // The program's wait for it keeps the process alive.
         const cleanup = { key, patience, isCleanup: true, background: true };
         const released = await this.#sendRelease(cleanup);
         if (released?.already && isFirstCall && lease.left > 0)
-            lease.lose("it had ended before its release");
+            lease.lose("it had ended before its release, which freed nothing");
     }
     /**
      * Sends a release, with the lease's minimum time. Servers of version 0.2 refuse that time.

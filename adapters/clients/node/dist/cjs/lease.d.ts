@@ -22,10 +22,10 @@ export declare class Lease {
     #private;
     readonly grant: Grant;
     readonly terms: LeaseTerms;
+    readonly transport: Transport;
     /** `sent` is when the client first sent the claim. */
     constructor(transport: Transport, grant: Grant, terms: LeaseTerms, sent: number);
     get log(): Log;
-    get patience(): number;
     /** Aborts at the loss. */
     get signal(): AbortSignal;
     /** Aborts at the loss, or when the program gives the lock up. */

@@ -19,7 +19,7 @@ function lengthOf({ ttl_ms, revoked_ms }) {
 class Lease {
     grant;
     terms;
-    #transport;
+    transport;
     #lost = new AbortController();
     #work = new AbortController();
     #stopped = new AbortController();
@@ -34,17 +34,14 @@ class Lease {
     #registrations = [];
     /** `sent` is when the client first sent the claim. */
     constructor(transport, grant, terms, sent) {
-        this.#transport = transport;
+        this.transport = transport;
         this.grant = grant;
         this.terms = terms;
         this.#sent = sent;
         this.#length = Math.min(terms.ttl, grant.remaining_ms ?? Infinity);
     }
     get log() {
-        return this.#transport.log;
-    }
-    get patience() {
-        return this.#transport.patience;
+        return this.transport.log;
     }
     /** Aborts at the loss. */
     get signal() {
@@ -84,11 +81,11 @@ class Lease {
     }
     /** Begins to renew the lease, and to watch for its end. */
     start() {
-        const { closed } = this.#transport;
+        const { closed } = this.transport;
         closed.throwIfAborted();
         if (this.#length === Infinity)
             return;
-        this.#registrations = [(0, time_js_1.onResume)(() => this.#tick()), this.#transport.followMembers()];
+        this.#registrations = [(0, time_js_1.onResume)(() => this.#tick()), this.transport.followMembers()];
         if (this.terms.renews)
             this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.#onClosed()));
         this.#tick();
@@ -119,9 +116,9 @@ class Lease {
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send(verb, request) {
         const { lock, token } = this.grant;
-        const answer = this.#transport.send({ ...request, path: (0, names_js_1.lockPath)(lock) + verb, token });
+        const answer = this.transport.send({ ...request, path: (0, names_js_1.lockPath)(lock) + verb, token });
         if (request.isCleanup)
-            this.#transport.cleanups.add(answer);
+            this.transport.cleanups.add(answer);
         return answer;
     }
     /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */

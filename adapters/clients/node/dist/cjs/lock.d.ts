@@ -10,6 +10,8 @@ export declare class Lock implements AsyncDisposable {
     get token(): string;
     /** Aborts with a `LockLost` when the work must stop, and with the code `released` at `release()` or `resign()`. */
     get signal(): AbortSignal;
+    /** Aborts only with a `LockLost`. Use it for a listener that must not run at a release, such as one that exits. */
+    get lossSignal(): AbortSignal;
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
     get held(): boolean;
     /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */

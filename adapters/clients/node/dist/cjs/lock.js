@@ -6,6 +6,8 @@ const blocks_js_1 = require("./blocks.js");
 const ending_js_1 = require("./ending.js");
 const errors_js_1 = require("./errors.js");
 const request_js_1 = require("./net/request.js");
+const LOSS_ADVICE = "another client may have had it, so stop the work when `signal` aborts";
+const EXIT_ADVICE = "which may stay held until its ttl ends: await the release. It aborts `signal`, so to exit at a loss use `lossSignal`";
 /**
  * Warns about a lock that the program cannot release any more. The renewals go on, because the work may:
  * a `main` that starts a service returns, and optimized code drops a variable that is still in scope.
@@ -49,6 +51,11 @@ class Lock {
         this.#lease.holds();
         return this.#lease.workSignal;
     }
+    /** Aborts only with a `LockLost`. Use it for a listener that must not run at a release, such as one that exits. */
+    get lossSignal() {
+        this.#lease.holds();
+        return this.#lease.signal;
+    }
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
     get held() {
         return !this.#hasLeft && this.#lease.holds();
@@ -65,9 +72,14 @@ class Lock {
         throw new errors_js_1.LockLost(`the lock ${this.name} was released`);
     }
     async release(options) {
-        if (!this.#hasLeft && this.#ending.entries === 1)
-            this.#lease.giveUp();
-        await this.#release(options);
+        if (this.#hasLeft || this.#ending.entries > 1)
+            return this.#release(options);
+        const { log } = this.#lease;
+        if (this.lossSignal.aborted && !this.#lease.isIntact && !this.#ending.verb)
+            log.warnOnce(`the lock ${this.name} (fence ${this.fence}) was lost before its release: ${LOSS_ADVICE}`);
+        const cancelWarning = log.warnAtExit(`the process exits during the release of ${this.name}, ${EXIT_ADVICE}`);
+        this.#lease.giveUp();
+        await this.#release(options).finally(cancelWarning);
     }
     /** Calls `work`, and then gives the lock back. Rejects with a `LockLost` if it was lost meanwhile. */
     async run(work) {
@@ -78,8 +90,7 @@ class Lock {
             result = await (0, blocks_js_1.runBlock)(this, this.#wanted, () => work(this));
         }
         catch (cause) {
-            this.#lease.holds();
-            const loss = this.#lease.signal.reason;
+            const loss = this.lossSignal.reason;
             await this.#leave(false, cause).catch((error) => this.#warnOfFailedEnd(error));
             throw loss instanceof errors_js_1.LockLost && loss !== cause ? new errors_js_1.LockLost(loss.message, { cause }) : cause;
         }

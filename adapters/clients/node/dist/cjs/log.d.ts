@@ -10,6 +10,8 @@ export declare class Log {
     #private;
     constructor(logger?: Logger);
     write(level: keyof Logger, message: string): void;
+    /** Logs a warning if the process exits before the returned function is called. */
+    warnAtExit(warning: string): () => void;
     /** Logs a warning, unless it has been logged before, for any lock. */
     warnOnce(warning: string, lock?: string): void;
 }

@@ -10,6 +10,9 @@ const DEFAULT_LOGGER = {
 /** The warnings that each logger has had, from any client. */
 const warningsByLogger = new WeakMap();
 const WARNINGS_MAX = 1000;
+/** They share one listener, since Node.js warns about more than ten. */
+const atExit = new Set();
+const onExit = () => atExit.forEach((warn) => warn());
 /** Writes to a logger. A logger that throws does not affect locks. */
 class Log {
     #logger;
@@ -25,6 +28,15 @@ class Log {
         catch {
             // There is no other place to report it.
         }
+    }
+    /** Logs a warning if the process exits before the returned function is called. */
+    warnAtExit(warning) {
+        // A process warning is printed in a later tick, which never comes.
+        const isDefault = this.#logger === DEFAULT_LOGGER;
+        const warn = () => (isDefault ? console.error(`TenureWarning: ${warning}`) : this.write("warn", warning));
+        if (atExit.add(warn).size === 1)
+            process.on("exit", onExit);
+        return () => void (atExit.delete(warn) && atExit.size === 0 && process.off("exit", onExit));
     }
     /** Logs a warning, unless it has been logged before, for any lock. */
     warnOnce(warning, lock) {

@@ -9,7 +9,7 @@ export type Name = string | Readonly<Record<string, Value>> | ReadonlyMap<string
 export declare function quote(text: string): string;
 /** The pairs for a JSON request. It would silently drop `undefined`, and the content of a `Map`. */
 export declare function pairsJson<Given>(pairs: Given): Exclude<Given, ReadonlyMap<string, unknown>>;
-/** The name in Tenure's syntax. `.` and `..` need quotes to survive in an address. */
+/** The name in Tenure's syntax. Older servers get it in a path, where `.` and `..` need quotes. */
 export declare function nameText(name: Name): string;
 /** The path of a lock within its zone. */
 export declare function lockPath(name: Name): string;

@@ -19,7 +19,7 @@ function pairsJson(pairs) {
     }
     return json;
 }
-/** The name in Tenure's syntax. `.` and `..` need quotes to survive in an address. */
+/** The name in Tenure's syntax. Older servers get it in a path, where `.` and `..` need quotes. */
 function nameText(name) {
     if (typeof name === "string" && name !== "")
         return /^\.\.?$/.test(name) ? quote(name) : name;

@@ -81,6 +81,8 @@ export interface components {
             deadlines?: boolean;
             /** @description A name for the grant. For the same user it replaces the token in a renewal, a release and a check. A claim for a lock that its owner holds is refused. */
             owner?: string;
+            /** @description Answer 202 if the claim still waits after this time, 10 ms to 50 s. Repeat the request at once, with the same `Idempotency-Key`. */
+            ask_again?: string;
         };
         TakeItemRequest: {
             /** @description Only matching pairs, such as `kind="web"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`. */
@@ -112,6 +114,8 @@ export interface components {
             done_through?: number;
             /** @description With `ttl=connection`: each line after the grant has `deadline_ms`, until when the lock is held, counted from the request. */
             deadlines?: boolean;
+            /** @description Answer 202 if the claim still waits after this time, 10 ms to 50 s. Repeat the request at once, with the same `Idempotency-Key`. */
+            ask_again?: string;
         };
         PushItemRequest: {
             /** @description The pairs of the channel, given like `key_values` or as text: `kind="web", name="cart"`. Default: the channel without pairs. */

@@ -14,6 +14,6 @@ export declare class OwnedLock {
      * has revoked it. Rejects with a `LockLost` if the grant has ended.
      */
     renew({ ttl, signal }?: RenewOptions): Promise<number>;
-    /** Frees the lock. It also succeeds if the grant has ended. */
+    /** Frees the lock. If the grant has ended, it logs a warning. */
     release({ signal }?: Cancellable): Promise<void>;
 }

@@ -41,9 +41,11 @@ class OwnedLock {
             throw new errors_js_1.LockLost(`the grant ${this.fence} of the owner ${this.#owner} has ended`, { cause });
         }
     }
-    /** Frees the lock. It also succeeds if the grant has ended. */
+    /** Frees the lock. If the grant has ended, it logs a warning. */
     async release({ signal } = {}) {
-        await this.#send("", { method: "DELETE", key: (0, request_js_1.newKey)(), signal });
+        const { lock, already } = await this.#send("", { method: "DELETE", key: (0, request_js_1.newKey)(), signal });
+        if (already)
+            this.#transport.log.write("warn", `the release of ${lock} freed nothing: the grant had ended`);
     }
     async #send(verb, request) {
         const body = { ...request.body, owner: this.#owner };

@@ -37,6 +37,3 @@ export async function within(ms, promises, options = {}) {
     }
 }
 export const CLEANUP_MS = 1000;
-export async function waitForCleanup(cleanup) {
-    await within(CLEANUP_MS, [cleanup.catch(() => { })]);
-}

@@ -18,11 +18,12 @@ export async function acquire(transport, withdrawals, given) {
         transport.closed.throwIfAborted();
         const key = newKey(Infinity);
         const until = Math.min(end, now() + WAIT_MS_MAX);
+        const isWithinWait = now() < end;
         try {
             return await claimWithKey(transport, claim, key, until);
         }
         catch (error) {
-            const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && now() < end + transport.patience;
+            const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && (isWithinWait || now() < end + transport.patience);
             const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
             const patience = hasMissedGrant ? Math.min(CLEANUP_MS, claim.deadline - now()) : WITHDRAWAL_MS;
             if (!isRefusal(error))
@@ -39,7 +40,7 @@ async function claimWithKey(transport, claim, key, until) {
     const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
     const sent = now();
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
-    const body = () => fieldsOf(claim, rest());
+    const body = () => ({ ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) });
     const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
     const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)
@@ -54,9 +55,6 @@ function started(lease) {
     lease.start();
     lease.signal.throwIfAborted();
     return lease;
-}
-function fieldsOf({ fields, ttl }, wait) {
-    return { ...fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(wait) };
 }
 export async function adoptExclusively(transport, request, renews) {
     const sent = now();

@@ -10,7 +10,7 @@ import { millis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { newKey } from "./net/request.js";
 import { Transport } from "./net/transport.js";
 import { Withdrawals } from "./withdrawals.js";
-const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async"];
+const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again", "ask_again_ms"];
 const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 export class Client {
     urls;

@@ -1,5 +1,5 @@
 import { inspect, types } from "node:util";
-import { CLEANUP_MS, waitForCleanup } from "./abort.js";
+import { CLEANUP_MS, within } from "./abort.js";
 import { TenureError, hasCode } from "./errors.js";
 import { now, span } from "./time.js";
 import { newKey } from "./net/request.js";
@@ -51,7 +51,7 @@ export class Ending {
         lease.holds();
         lease.stop();
         if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
-            await waitForCleanup(this.#abandon(reason));
+            await within(CLEANUP_MS, [this.#abandon(reason).catch(() => { })]);
             if (verb === "done")
                 throw lease.signal.reason;
             return;
@@ -64,11 +64,11 @@ export class Ending {
     }
     async #release(key, isFirstCall) {
         const lease = this.#lease;
-        const patience = Math.min(lease.patience, Math.max(lease.left, CLEANUP_MS));
+        const patience = Math.min(lease.transport.patience, Math.max(lease.left, CLEANUP_MS));
         const cleanup = { key, patience, isCleanup: true, background: true };
         const released = await this.#sendRelease(cleanup);
         if (released?.already && isFirstCall && lease.left > 0)
-            lease.lose("it had ended before its release");
+            lease.lose("it had ended before its release, which freed nothing");
     }
     async #sendRelease(options) {
         const lease = this.#lease;

@@ -10,7 +10,7 @@ export function lengthOf({ ttl_ms, revoked_ms }) {
 export class Lease {
     grant;
     terms;
-    #transport;
+    transport;
     #lost = new AbortController();
     #work = new AbortController();
     #stopped = new AbortController();
@@ -23,17 +23,14 @@ export class Lease {
     #timer;
     #registrations = [];
     constructor(transport, grant, terms, sent) {
-        this.#transport = transport;
+        this.transport = transport;
         this.grant = grant;
         this.terms = terms;
         this.#sent = sent;
         this.#length = Math.min(terms.ttl, grant.remaining_ms ?? Infinity);
     }
     get log() {
-        return this.#transport.log;
-    }
-    get patience() {
-        return this.#transport.patience;
+        return this.transport.log;
     }
     get signal() {
         return this.#lost.signal;
@@ -66,11 +63,11 @@ export class Lease {
         return !this.#stopped.signal.aborted;
     }
     start() {
-        const { closed } = this.#transport;
+        const { closed } = this.transport;
         closed.throwIfAborted();
         if (this.#length === Infinity)
             return;
-        this.#registrations = [onResume(() => this.#tick()), this.#transport.followMembers()];
+        this.#registrations = [onResume(() => this.#tick()), this.transport.followMembers()];
         if (this.terms.renews)
             this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
@@ -98,9 +95,9 @@ export class Lease {
     }
     send(verb, request) {
         const { lock, token } = this.grant;
-        const answer = this.#transport.send({ ...request, path: lockPath(lock) + verb, token });
+        const answer = this.transport.send({ ...request, path: lockPath(lock) + verb, token });
         if (request.isCleanup)
-            this.#transport.cleanups.add(answer);
+            this.transport.cleanups.add(answer);
         return answer;
     }
     explain(error) {

@@ -3,6 +3,8 @@ import { granted, runBlock } from "./blocks.js";
 import { Ending } from "./ending.js";
 import { LockLost, Unavailable, hasCode } from "./errors.js";
 import { newKey } from "./net/request.js";
+const LOSS_ADVICE = "another client may have had it, so stop the work when `signal` aborts";
+const EXIT_ADVICE = "which may stay held until its ttl ends: await the release. It aborts `signal`, so to exit at a loss use `lossSignal`";
 const forgotten = new FinalizationRegistry((lease) => {
     if (!lease.holds())
         return;
@@ -35,6 +37,10 @@ export class Lock {
         this.#lease.holds();
         return this.#lease.workSignal;
     }
+    get lossSignal() {
+        this.#lease.holds();
+        return this.#lease.signal;
+    }
     get held() {
         return !this.#hasLeft && this.#lease.holds();
     }
@@ -48,9 +54,14 @@ export class Lock {
         throw new LockLost(`the lock ${this.name} was released`);
     }
     async release(options) {
-        if (!this.#hasLeft && this.#ending.entries === 1)
-            this.#lease.giveUp();
-        await this.#release(options);
+        if (this.#hasLeft || this.#ending.entries > 1)
+            return this.#release(options);
+        const { log } = this.#lease;
+        if (this.lossSignal.aborted && !this.#lease.isIntact && !this.#ending.verb)
+            log.warnOnce(`the lock ${this.name} (fence ${this.fence}) was lost before its release: ${LOSS_ADVICE}`);
+        const cancelWarning = log.warnAtExit(`the process exits during the release of ${this.name}, ${EXIT_ADVICE}`);
+        this.#lease.giveUp();
+        await this.#release(options).finally(cancelWarning);
     }
     async run(work) {
         forgotten.unregister(this);
@@ -60,8 +71,7 @@ export class Lock {
             result = await runBlock(this, this.#wanted, () => work(this));
         }
         catch (cause) {
-            this.#lease.holds();
-            const loss = this.#lease.signal.reason;
+            const loss = this.lossSignal.reason;
             await this.#leave(false, cause).catch((error) => this.#warnOfFailedEnd(error));
             throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
         }

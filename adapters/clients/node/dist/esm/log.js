@@ -6,6 +6,8 @@ const DEFAULT_LOGGER = {
 };
 const warningsByLogger = new WeakMap();
 const WARNINGS_MAX = 1000;
+const atExit = new Set();
+const onExit = () => atExit.forEach((warn) => warn());
 export class Log {
     #logger;
     constructor(logger = DEFAULT_LOGGER) {
@@ -19,6 +21,13 @@ export class Log {
         }
         catch {
         }
+    }
+    warnAtExit(warning) {
+        const isDefault = this.#logger === DEFAULT_LOGGER;
+        const warn = () => (isDefault ? console.error(`TenureWarning: ${warning}`) : this.write("warn", warning));
+        if (atExit.add(warn).size === 1)
+            process.on("exit", onExit);
+        return () => void (atExit.delete(warn) && atExit.size === 0 && process.off("exit", onExit));
     }
     warnOnce(warning, lock) {
         const logged = warningsByLogger.get(this.#logger) ?? new Set();

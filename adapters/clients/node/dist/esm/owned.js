@@ -28,7 +28,9 @@ export class OwnedLock {
         }
     }
     async release({ signal } = {}) {
-        await this.#send("", { method: "DELETE", key: newKey(), signal });
+        const { lock, already } = await this.#send("", { method: "DELETE", key: newKey(), signal });
+        if (already)
+            this.#transport.log.write("warn", `the release of ${lock} freed nothing: the grant had ended`);
     }
     async #send(verb, request) {
         const body = { ...request.body, owner: this.#owner };

@@ -19,12 +19,14 @@ export interface Routed {
 export class Directory {
     readonly hosts: readonly Host[];
     readonly members: Learned;
+    /** The servers run with `--dev`, by their list of members. */
+    isDev = false;
     readonly #owner: Learned;
     readonly #settings: Settings;
     /** The configured server that answered last, unless it has failed since. */
     #preferred: Server | undefined;
     #membersVersion = "0";
-    /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
+    /** The client uses loopback by default, and has not warned of that. */
     #owesWarning: boolean;
 
     constructor(settings: Settings) {
@@ -92,7 +94,7 @@ export class Directory {
         const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
         if (!members) return;
         this.#membersVersion = members.version;
-        if (members.isDev) this.#owesWarning = false;
+        this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery) this.members.learn({ group: members.group, addresses });
     }
@@ -102,7 +104,7 @@ export class Directory {
         if (server.place.role === "configured") this.#preferred = server;
         this.#owner.onServed(server);
         this.members.onServed(server);
-        if (!isApi || !this.#owesWarning) return;
+        if (!isApi || this.isDev || !this.#owesWarning) return;
         this.#owesWarning = false;
         this.#settings.log.warnOnce(NOT_CONFIGURED);
     }

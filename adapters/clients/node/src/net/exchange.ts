@@ -13,7 +13,6 @@ export interface Outgoing {
     isAnonymous?: boolean;
     /** The request keeps no process alive. */
     background?: boolean;
-    needsNewConnection?: boolean;
     /** Called once, before the first byte of the request is written. */
     onWrite?: () => void;
 }
@@ -30,10 +29,7 @@ export type Transmit = (route: Route) => Promise<Incoming>;
 /** One HTTP request that is under way. It may try several routes to its server, one after the other. */
 export class Exchange {
     readonly answer: Promise<Incoming>;
-    /** Resolves when the request has been written, or has failed. */
-    readonly written: Promise<void>;
     readonly #outgoing: Outgoing;
-    #onWritten!: () => void;
     /** The request on the present route, until its answer is complete. */
     #request: http.ClientRequest | undefined;
     #hasWritten = false;
@@ -41,8 +37,7 @@ export class Exchange {
 
     constructor(outgoing: Outgoing, deliver: (transmit: Transmit) => Promise<Incoming>) {
         this.#outgoing = outgoing;
-        this.written = new Promise((resolve) => (this.#onWritten = resolve));
-        this.answer = deliver((route) => this.#transmit(route)).finally(this.#onWritten);
+        this.answer = deliver((route) => this.#transmit(route));
     }
 
     get isConnecting(): boolean {
@@ -57,9 +52,9 @@ export class Exchange {
 
     async #transmit(route: Route): Promise<Incoming> {
         if (this.#isClosed) throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, needsNewConnection, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, onWrite } = this.#outgoing;
         const request = http.request({
-            ...connectionFor(route, needsNewConnection),
+            ...connectionFor(route),
             auth: urlToHttpOptions(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,
@@ -68,7 +63,7 @@ export class Exchange {
         });
         this.#request = request;
         let isTrusted = false;
-        request.once("finish", this.#onWritten).once("socket", (socket) => {
+        request.once("socket", (socket) => {
             if (background) socket.unref();
             whenReady(socket, () => {
                 isTrusted = true;

@@ -15,8 +15,8 @@ export interface Answer<Body> {
 
 /** An attempt that leaves the outcome of its request open. */
 export interface Failure {
-    /** After `rejected`, another attempt at the same server would fail in the same way. */
-    kind: "late" | "busy" | "timeout" | "rejected" | "not-listening" | "failed";
+    /** After `rejected`, another attempt at the same server would fail in the same way. After `old`, in the same form. */
+    kind: "waiting" | "old" | "late" | "busy" | "timeout" | "rejected" | "not-listening" | "failed";
     message: string;
     retryAfter?: number;
     /** The server says that this attempt had no effect. */
@@ -36,11 +36,11 @@ export type Outcome = Final | Failure;
 export interface Attempt {
     /** It never rejects. */
     outcome: Promise<Outcome>;
-    written: Promise<void>;
     close(): void;
 }
 
 export const TIMEOUT: Failure = { kind: "timeout", message: "no answer" };
+export const WAITING: Failure = { kind: "waiting", message: "the claim waits" };
 
 export function isFinal(outcome: Outcome): outcome is Final {
     return outcome.kind === "success" || outcome.kind === "refusal";
@@ -52,16 +52,21 @@ export interface Accepted {
     acceptsTicket?: boolean;
     /** A body that is not JSON. */
     acceptsBytes?: boolean;
+    /** The refusal of an older server. */
+    isNewForm?: boolean;
+    /** The status 202, while the claim waits. */
+    asksAgain?: boolean;
 }
 
 export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome {
-    if (status === 202 && !accepted.acceptsTicket) return { kind: "failed", message: "no majority has ended the wait" };
     const type = headers["content-type"] ?? "";
+    if (status === 202 && accepted.asksAgain && type.startsWith("application/json")) return WAITING;
+    if (status === 202 && !accepted.acceptsTicket) return { kind: "failed", message: "no majority has ended the wait" };
     const index = headers["lock-index"];
     const success = (body: unknown): Outcome => ({ kind: "success", answer: { body, sent, index: String(index) } });
     const json = (): unknown => JSON.parse(bytes.toString());
     try {
-        if (type.startsWith("application/problem+json")) return outcomeOfProblem(json() as ProblemBody);
+        if (type.startsWith("application/problem+json")) return outcomeOfProblem(json() as ProblemBody, accepted);
         if (status < 300 && type.startsWith("application/json")) return success(json());
         if (status < 300 && accepted.acceptsBytes && headers["request-id"]) return success(bytes);
     } catch {
@@ -76,10 +81,12 @@ export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, ac
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
 
-function outcomeOfProblem(problem: ProblemBody): Outcome {
-    const { code, status, retry_after_ms } = problem;
+function outcomeOfProblem(problem: ProblemBody, { isNewForm }: Accepted): Outcome {
+    const { code, field, status, retry_after_ms } = problem;
     if (typeof code !== "string") throw new TypeError("a problem of Tenure has a code");
     const failure = { message: refusal(problem).message, isNotApplied: problem.outcome === "not_applied" };
+    const isOld = isNewForm && code === "unknown-field" && (field === "name" || field === "ask_again");
+    if (isOld) return { ...failure, kind: "old", isNotApplied: true };
     if (code === "late") return { ...failure, kind: "late" };
     if (code === "unauthenticated") return { ...failure, kind: "rejected", problem };
     // A key keeps its `quota` for a minute.

@@ -42,27 +42,18 @@ class TlsAgent extends https.Agent {
     }
 }
 
-function agents(keepAlive: boolean) {
-    const options = { keepAlive, timeout: IDLE_MS };
+const POOLING = { keepAlive: true, timeout: IDLE_MS };
+const agents = {
+    plain: new http.Agent(POOLING),
+    tls: new TlsAgent(POOLING),
     // `TlsAgent` checks the chain itself, and a resumed session would have none.
-    const ofCluster = { servername: CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 };
-    return {
-        plain: new http.Agent(options),
-        tls: new TlsAgent(options),
-        cluster: new TlsAgent({ ...options, ...ofCluster }),
-    };
-}
-
-const pooled = agents(true);
-const unpooled = agents(false);
+    cluster: new TlsAgent({ ...POOLING, servername: CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 }),
+};
 
 /** The options of a request that select its connection. */
-export function connectionFor({ url, ip, ca, authority }: Route, needsNewConnection = false): Options {
-    const { protocol } = url;
-    const agent = (needsNewConnection ? unpooled : pooled)[
-        protocol === "http:" ? "plain" : authority ? "cluster" : "tls"
-    ];
-    return { protocol, hostname: ip, port: portOf(url), agent, ca, authority };
+export function connectionFor({ url, ip, ca, authority }: Route): Options {
+    const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
+    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority };
 }
 
 /** Calls `write` when the socket is connected, and with TLS only after its server has passed the check. */
@@ -74,7 +65,7 @@ export function whenReady(socket: Socket, write: () => void): void {
 }
 
 export function closeIdleConnections(ip: string, port: number): void {
-    for (const [name, sockets = []] of Object.values(pooled).flatMap((agent) => Object.entries(agent.freeSockets))) {
+    for (const [name, sockets = []] of Object.values(agents).flatMap((agent) => Object.entries(agent.freeSockets))) {
         if (name.startsWith(`${ip}:${port}:`)) for (const socket of [...sockets]) socket.destroy();
     }
 }

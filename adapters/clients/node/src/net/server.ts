@@ -48,8 +48,6 @@ export class Host {
 
 /** One IP address of a host, as one client knows it. It is the unit of failover. */
 export class Server {
-    /** When it last answered with a status below 500, unless it has since answered with another. */
-    healthyAt = -Infinity;
     /** When a program first cancelled an attempt here, since the last answer or failure. */
     #cancelledAt: number | undefined;
     readonly #host: Host;
@@ -113,7 +111,6 @@ export class Server {
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip!, ca, authority }, transmit);
                 this.#cancelledAt = undefined;
-                this.healthyAt = incoming.status < 500 ? now() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined) this.#known = url;
                 return incoming;
             });

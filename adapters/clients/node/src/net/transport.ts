@@ -4,22 +4,19 @@ import { Cleanups } from "../cleanups.js";
 import { TenureError, refusal } from "../errors.js";
 import type { Log } from "../log.js";
 import type { Settings } from "../settings/settings.js";
-import { now } from "../time.js";
+import { now, span } from "../time.js";
 import { Directory } from "./directory.js";
-import type { Incoming } from "./exchange.js";
 import { Failures } from "./failures.js";
 import type { Answer, Attempt, Failure, Final, Outcome } from "./outcome.js";
-import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
+import { TIMEOUT, WAITING, failureOf, isFinal, outcomeOf } from "./outcome.js";
 import { Overdue } from "./overdue.js";
+import { checkLockName, withNamesInQuery } from "./paths.js";
 import type { Request } from "./request.js";
 import { Schedule, TIMEOUT_MS } from "./schedule.js";
 import type { Server } from "./server.js";
-import { checkInterval, waitAt } from "./wait.js";
 
-/** After so long without an answer, a client that holds a lease or waits asks for the members. */
+/** After so long without an answer, a client that holds a lease asks for the members. */
 const MEMBERS_MS = 60_000;
-/** A share of a nearer deadline would be too short for a new connection. */
-const SHARED_MS_MIN = 1500;
 /** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT: Failure = { ...TIMEOUT };
 
@@ -28,36 +25,34 @@ interface Progress {
     schedule: Schedule;
     options: WaitOptions;
     overdue: Overdue;
+    /** The present attempt has the form for older servers. */
+    isOldForm: boolean;
 }
 
 /** Sends a request to one server after another, until one knows its outcome. */
 export class Transport {
     readonly cleanups: Cleanups;
+    readonly patience: number;
+    readonly log: Log;
     readonly #settings: Settings;
     readonly #directory: Directory;
     readonly #closer = new AbortController();
-    /** The checks that are under way. All waiting claims share them. */
-    readonly #checks = new Map<Server, Promise<Failure | undefined>>();
+    #zone: string | undefined;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     readonly #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
     /** How long the last answered attempt took. */
     #latency = 0;
-    /** The leases and waiting claims that need current members, and the timer that asks for those. */
+    /** The leases that need current members, and the timer that asks for those. */
     #dependants = 0;
     #membersTimer: NodeJS.Timeout | undefined;
 
     constructor(settings: Settings) {
         this.cleanups = new Cleanups(settings.log);
+        this.patience = settings.patience;
+        this.log = settings.log;
         this.#settings = settings;
+        this.#zone = settings.zone;
         this.#directory = new Directory(settings);
-    }
-
-    get patience(): number {
-        return this.#settings.patience;
-    }
-
-    get log(): Log {
-        return this.#settings.log;
     }
 
     /** Aborts when the client is closed. */
@@ -97,24 +92,21 @@ export class Transport {
 
     async send<Body>(request: Request): Promise<Answer<Body>> {
         this.#directory.resolveNames();
-        const progress = {
-            schedule: this.#schedule(request),
-            options: this.#waitOptions(request),
-            overdue: new Overdue(),
-        };
-        const stopFollowing = request.wait || request.silence ? this.followMembers() : undefined;
+        const { patience = this.patience, signal, isCleanup, background } = request;
+        const schedule = new Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
+        const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
+        const progress = { schedule, options, overdue: new Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress)) as Answer<Body>;
         } finally {
             progress.overdue.close();
-            stopFollowing?.();
         }
     }
 
     async #repeat(request: Request, progress: Progress): Promise<Final> {
         const { schedule, options, overdue } = progress;
         const directory = this.#directory;
-        const failures = new Failures(directory.hosts);
+        let failures = new Failures(directory.hosts);
         let configured = directory.preferred;
         let learned = directory.learned(request);
         let hasLeft = false;
@@ -125,6 +117,8 @@ export class Transport {
             if (schedule.left <= 0) throw failures.error();
 
             const apiKey = this.#settings.apiKey();
+            const zone = this.#zone;
+            const sent = now();
             const isCutShort = schedule.left < schedule.timeout;
             // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
             // so only once, since one that fails requests would leave a slow server no time to answer.
@@ -133,7 +127,16 @@ export class Transport {
                 this.#onCancelled(server, request);
                 throw reason;
             });
+            if (progress.isOldForm && outcome.kind === "success") checkLockName(request.path, outcome.answer.body!);
+            progress.isOldForm = outcome.kind === "old";
+            if (progress.isOldForm || (zone && this.#leavesZone(request, outcome))) continue;
             if (isFinal(outcome)) return outcome;
+            if (outcome === WAITING) {
+                schedule.onWaiting(sent);
+                failures = new Failures(directory.hosts);
+                hasLeft = false;
+                continue;
+            }
             if (outcome.mistake) throw outcome.mistake;
             if (outcome.problem && this.#settings.apiKey() !== apiKey) continue; // its file has been replaced
             if (outcome === LEFT) {
@@ -165,6 +168,16 @@ export class Transport {
         }
     }
 
+    /** Changes to the zone `default` if the outcome proves that the zone of a file is about another cluster. */
+    #leavesZone({ path }: Request, outcome: Outcome): boolean {
+        const { devZoneWarning } = this.#settings;
+        const isUnknown = outcome.kind === "refusal" && outcome.problem.code === "unknown-zone";
+        if (!isUnknown || !devZoneWarning || !this.#directory.isDev || path.startsWith("/")) return false;
+        this.#zone = undefined;
+        this.log.warnOnce(devZoneWarning);
+        return true;
+    }
+
     #onFailure(server: Server, { method, path }: Request, { kind, message }: Failure): void {
         this.log.write("debug", `${method} ${path} failed at ${server.label}: ${message}`);
         if (kind !== "busy" && kind !== "late") server.onFailure(); // new connections would add to its load
@@ -179,15 +192,11 @@ export class Transport {
     }
 
     /** Whether further attempts would fail in the same way. */
-    #isRejected(request: Request, failures: Failures): boolean {
+    #isRejected({ isPersistent, isRenewal }: Request, failures: Failures): boolean {
         if (failures.problem && (failures.isComplete || !this.#settings.apiKey())) return true;
-        return failures.areFinal && !this.#persists(request);
-    }
-
-    /** The configured addresses may have passed to another cluster, while the members still serve. */
-    #persists({ isPersistent, isRenewal }: Request): boolean {
+        // The configured addresses may have passed to another cluster, while the members still serve.
         const { members } = this.#directory;
-        return isPersistent || (members.isKnown && (isRenewal || members.hasServed));
+        return failures.areFinal && !isPersistent && !(members.isKnown && (isRenewal || members.hasServed));
     }
 
     #indexOf({ isRaw }: Request): string {
@@ -204,47 +213,20 @@ export class Transport {
         }
     }
 
-    #waitOptions({ signal, isCleanup, background }: Request): WaitOptions {
-        return { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-    }
-
-    #schedule(request: Request): Schedule {
-        const { patience = this.patience, timeout, wait = 0, silence = 0, key, deadline = Infinity } = request;
-        return new Schedule({
-            timeout: this.#firstTimeout(this.#timeForServers(request), timeout),
-            patience,
-            deadline: Math.min(now() + wait + silence + patience, key?.expires ?? Infinity, deadline),
-        });
-    }
-
-    /** The time that the attempts at several servers must share. */
-    #timeForServers({ patience = this.patience, deadline = Infinity }: Request): number {
-        return Math.min(patience, Math.max(deadline - now(), SHARED_MS_MIN));
-    }
-
-    #firstTimeout(patience: number, wanted = Infinity): number {
-        // A silent server must leave time for the next.
-        const share = this.#directory.hasSeveral ? patience / 3 : Infinity;
-        return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
-    }
-
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server: Server, request: Request, index: string, progress: Progress, mayLeave: boolean) {
-        const { schedule, options, overdue } = progress;
-        if (request.wait) {
-            const send = (isNew: boolean) => this.#attempt(server, request, this.#indexOf(request), isNew);
-            const patience = this.#timeForServers(request);
-            return waitAt({ send, check: () => this.#check(server, patience), patience }, schedule, options);
-        }
-        const attempt = this.#attempt(server, request, index, false);
-        const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        const { schedule, options, overdue, isOldForm } = progress;
+        const attempt = this.#attempt(server, request, index, progress);
+        const timeout = schedule.timeOfAttempt(request, isOldForm);
+        // An older server's refusal of the next attempt shows that it runs.
+        const ifSilent = isOldForm && schedule.outlastsOldAttempt ? WAITING : TIMEOUT;
         let outcome: Outcome | undefined;
         let stopListening: (() => void) | undefined;
         const found = new Promise<Failure>((resolve) => {
             if (mayLeave) stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
-            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;
+            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
             return outcome;
         } finally {
             stopListening?.();
@@ -253,12 +235,16 @@ export class Transport {
         }
     }
 
-    #attempt(server: Server, request: Request, index: string, needsNewConnection: boolean): Attempt {
-        const { method, token, key, background } = request;
-        const { zone } = this.#settings;
-        const base = zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(zone)}/`;
-        const path = request.path.startsWith("/") ? request.path : base + request.path;
-        const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
+    #attempt(server: Server, request: Request, index: string, { schedule, isOldForm }: Progress): Attempt {
+        const { askAgain } = schedule;
+        const { method, token, key, background, isRaw } = request;
+        const isNewForm = !isRaw && !isOldForm;
+        const asksAgain = isNewForm && askAgain > 0;
+        const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
+        const target = isNewForm ? withNamesInQuery(request.path) : request.path;
+        const path = target.startsWith("/") ? target : base + target;
+        const fields: unknown = typeof request.body === "function" ? request.body() : request.body;
+        const body = request.body && JSON.stringify(asksAgain ? { ...fields!, ask_again: span(askAgain) } : fields);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
         const headers = {
             ...this.#directory.headersFor(server),
@@ -270,48 +256,24 @@ export class Transport {
         };
         const sent = now();
         const onWrite = key && (() => (key.uncertain += 1));
-        const exchange = server.send({ method, path, headers, body, background, needsNewConnection, onWrite });
+        const exchange = server.send({ method, path, headers, body, background, onWrite });
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
-            if (!request.ignoresIndex) this.#keepIndex(incoming, request.isRaw);
+            const answered = incoming.headers["lock-index"];
+            if (answered && !request.ignoresIndex) this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
             this.#directory.onAnswer(server, incoming, request);
-            const outcome = outcomeOf(incoming, sent, request);
-            if (isFinal(outcome)) this.#onServed(server, path);
+            const outcome = outcomeOf(incoming, sent, { ...request, isNewForm, asksAgain });
+            if (isFinal(outcome) || outcome === WAITING) this.#onServed(server, path);
             else if (key && outcome.isNotApplied) key.uncertain -= 1;
             return outcome;
         }, failureOf);
-        return { outcome, written: exchange.written, close: () => exchange.close() };
+        return { outcome, close: () => exchange.close() };
     }
 
     #onServed(server: Server, path: string): void {
         const isApi = path.startsWith("/v1/");
         this.#directory.onServed(server, isApi);
         if (isApi && server.place.role !== "owner") this.#membersTimer?.refresh();
-    }
-
-    #keepIndex({ headers }: Incoming, isRaw = false): void {
-        const log = isRaw ? "raw" : "zone";
-        this.#indexes[log] = String(headers["lock-index"] ?? this.#indexes[log]);
-    }
-
-    async #check(server: Server, patience: number): Promise<Failure | undefined> {
-        if (now() - server.healthyAt < checkInterval(patience)) return undefined;
-        const check =
-            this.#checks.get(server) ?? this.#askIfReady(server, patience).finally(() => this.#checks.delete(server));
-        this.#checks.set(server, check);
-        return check;
-    }
-
-    async #askIfReady(server: Server, patience: number): Promise<Failure | undefined> {
-        const exchange = server.send({ method: "GET", path: "/readyz", background: true });
-        const status = exchange.answer.then((incoming) => {
-            this.#keepIndex(incoming);
-            return incoming.status;
-        }, failureOf);
-        const result = (await within(this.#firstTimeout(patience), [status], { background: true })) ?? TIMEOUT;
-        exchange.close();
-        if (typeof result !== "number") return result;
-        return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
     }
 
     /** Logs the warnings of an answer, and returns it or throws its error. */

@@ -1,5 +1,5 @@
 // The places that settings come from: the variables, the login, and the machine's file.
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import type { Log } from "../log.js";
@@ -34,33 +34,26 @@ export function lists(source: Source, address: Address): boolean {
 /** The sources that count, the most important first. */
 export function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Source[] {
     const sources = [given, variables(env)];
-    const ofOtherClusters: Source[] = [];
-    for (const file of [login(env, log), machineFile(env, log)]) {
-        if (!file || !addsTo(sources, file)) continue;
+    const named = bare(env["TENURE_CLIENT_FILE"]);
+    for (const place of [login(env), { file: named ?? MACHINE_FILE, isNamed: named !== undefined }]) {
+        const hasZone = sources.some(({ zone }) => zone !== undefined);
+        const file = place && readIfPresent(place, !hasZone || !sources.some(hasAddresses), log);
+        if (!file) continue;
         const addresses = addressesIn(sources.find(hasAddresses) ?? {});
-        if (addresses.some((address) => address.isLoopback && !lists(file, address))) continue;
         // During a rotation of the token key, the API keys of one cluster name two authorities.
-        const isOurs = addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources);
-        (isOurs ? sources : ofOtherClusters).push(file);
-    }
-    const skipped = ofOtherClusters.find(({ zone }) => zone !== undefined);
-    if (skipped && sources.every(({ zone }) => zone === undefined)) {
-        log.warnOnce(
-            `${skipped.file} is skipped, because its API key is of another cluster: its zone ${skipped.zone} does not ` +
-                "apply. Set TENURE_ZONE to choose the zone",
-        );
+        if (addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources)) {
+            const mayBeTest = addresses.some((address) => address.isLoopback && !lists(file, address));
+            sources.push(mayBeTest ? { ...file, apiKey: undefined, discovery: undefined } : file);
+        } else if (file.zone && !hasZone) {
+            const effect = `its zone ${file.zone} does not apply. Set TENURE_ZONE to choose the zone`;
+            log.warnOnce(`${file.file} is skipped, because its API key is of another cluster: ${effect}`);
+        }
     }
     return sources;
 }
 
 function addressesIn({ urls, endpoints }: Source): Address[] {
     return [...addressesOf(urls, { isNative: false }), ...addressesOf(endpoints, { isNative: true })];
-}
-
-function addsTo(earlier: Source[], file: Source): boolean {
-    const adds = (has: (source: Source) => boolean) => has(file) && !earlier.some(has);
-    const names = ["apiKey", "zone", "discovery"] as const;
-    return adds(hasAddresses) || names.some((name) => adds((source) => source[name] !== undefined));
 }
 
 function namesOtherAuthority(file: Source, earlier: Source[]): boolean {
@@ -88,55 +81,83 @@ function variables(env: NodeJS.ProcessEnv): Source {
 
 export function switchOf(name: string, value: TomlValue | undefined): boolean | undefined {
     if (value === undefined) return undefined;
-    if (/^(true|on|1)$/i.test(String(value))) return true;
-    if (/^(false|off|0)$/i.test(String(value))) return false;
+    const text = Array.isArray(value) ? "" : String(value);
+    if (/^(true|yes|on|1)$/i.test(text)) return true;
+    if (/^(false|no|off|0)$/i.test(text)) return false;
     throw new TypeError(`${name} must be true or false`);
 }
 
-function login(env: NodeJS.ProcessEnv, log: Log): Source | undefined {
+interface Place {
+    file: string;
+    /** The user has named it, so it must exist. */
+    isNamed?: boolean;
+    /** The folder of a login, which may be another account's. */
+    home?: string;
+}
+
+function login(env: NodeJS.ProcessEnv): Place | undefined {
+    const named = env["XDG_CONFIG_HOME"] ?? "";
+    if (isAbsolute(named)) return { file: join(named, "tenure/client.toml"), home: named };
     try {
-        const named = env["XDG_CONFIG_HOME"] ?? "";
-        const folder = isAbsolute(named) ? named : join(env["HOME"] || homedir(), ".config");
-        return isAbsolute(folder) ? readFile(join(folder, "tenure", "client.toml"), log) : undefined;
-    } catch (error) {
-        // The home directory may be missing, or another account's.
-        if ((error as NodeJS.ErrnoException).code) return undefined;
-        throw error;
+        const home = env["HOME"] || homedir();
+        return isAbsolute(home) ? { file: join(home, ".config/tenure/client.toml"), home } : undefined;
+    } catch {
+        return undefined; // the account has no home directory
     }
 }
 
-function machineFile(env: NodeJS.ProcessEnv, log: Log): Source | undefined {
-    const named = bare(env["TENURE_CLIENT_FILE"]);
-    return named || existsSync(MACHINE_FILE) ? readFile(named ?? MACHINE_FILE, log) : undefined;
+/** `isNeeded`: the addresses or the zone could come from this file. */
+function readIfPresent({ file, isNamed, home }: Place, isNeeded: boolean, log: Log): Source | undefined {
+    try {
+        return readFile(file, log);
+    } catch (error) {
+        const { code } = error as NodeJS.ErrnoException;
+        const isAbsent = code === "ENOENT" || code === "ENOTDIR";
+        if (!code || (isAbsent && isNamed)) throw error;
+        if (isAbsent || !isNeeded) return undefined;
+        if (!home || mayEnter(home)) throw error;
+        log.warnOnce(`${file} is skipped, because this process may not enter ${home}: set HOME or XDG_CONFIG_HOME`);
+        return undefined;
+    }
+}
+
+function mayEnter(folder: string): boolean {
+    try {
+        return statSync(`${folder}/.`).isDirectory();
+    } catch {
+        return false;
+    }
 }
 
 function readFile(file: string, log: Log): Source {
-    const table = parseToml(readText(file), file);
-    for (const key of table.keys()) {
-        if (KEYS.includes(key)) continue;
-        log.warnOnce(`${file}: the setting ${withoutKeys(key)} is unknown, and ignored: use ${KEYS.join(", ")}`);
+    const source: Source = { file };
+    for (const { path, value, place } of parseToml(readText(file), file)) {
+        const key = path.find((part) => KEYS.includes(part));
+        const name = withoutKeys(path.join("."));
+        if (!key) log.warnOnce(`${file}: the setting ${name} is unknown, and ignored: use ${KEYS.join(", ")}`);
+        else if (path.length > 1 || value === undefined)
+            throw new TypeError(`${place}: ${name} is a table, or in one: write ${key} = … above all tables`);
+        else if (key === "discovery") source.discovery = switchOf(`${place}: discovery`, value);
+        else if (key === "urls" || key === "endpoints") source[key] = addressList(`${place}: ${key}`, value);
+        else source[key === "zone" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
+        if (key === "zone" && !source.zone)
+            log.warnOnce(`${file}: the zone is empty, and ignored: name one, or remove it`);
     }
-    const text = (key: string) => {
-        const value = table.get(key);
-        if (value === undefined || typeof value === "string") return bare(value);
-        throw new TypeError(`${file}: ${key} must be text in quotes`);
-    };
-    const list = (key: string) => {
-        const value = table.get(key);
-        const addresses = Array.isArray(value) ? bare(value.join()) : text(key);
-        try {
-            addressesOf(addresses, { isNative: false });
-        } catch (error) {
-            throw new TypeError(`${file}: ${key}: ${(error as Error).message}`);
-        }
-        return addresses;
-    };
-    return {
-        file,
-        urls: list("urls"),
-        endpoints: list("endpoints"),
-        apiKey: text("api_key")?.replace(/^@(?!~\/)(.*)/s, (_, path: string) => `@${resolve(dirname(file), path)}`),
-        zone: text("zone"),
-        discovery: switchOf(`${file}: discovery`, table.get("discovery")),
-    };
+    source.apiKey = source.apiKey?.replace(/^@(?!~\/)(.*)/s, (_, path: string) => `@${resolve(dirname(file), path)}`);
+    return source;
+}
+
+function textOf(name: string, value: TomlValue): string | undefined {
+    if (typeof value === "string") return bare(value);
+    throw new TypeError(`${name} must be text in quotes`);
+}
+
+function addressList(name: string, value: TomlValue): string | undefined {
+    const texts = (Array.isArray(value) ? value : [value]).map((each) => textOf(name, each) ?? "");
+    try {
+        addressesOf(texts, { isNative: false });
+    } catch (error) {
+        throw new TypeError(`${name}: ${(error as Error).message}`);
+    }
+    return bare(texts.join());
 }

@@ -1,75 +1,71 @@
 // The subset of TOML that client.toml may use.
 
-export type TomlValue = string | boolean | string[];
+export type TomlValue = string | number | boolean | TomlValue[];
+
+/** A key with its value, or the header of a table. */
+export interface Entry {
+    /** The parts of its name, after those of its table. */
+    path: string[];
+    value?: TomlValue;
+    /** The file and the line. */
+    place: string;
+}
 
 const BLANK = /(?:[ \t\n]|\r\n|#[^\r\n]*)*/y;
-const KEY = /([\w-]+)[ \t]*=[ \t]*/y;
+const KEY = /([\w-]+(?:[ \t]*\.[ \t]*[\w-]+)*)[ \t]*=[ \t]*/y;
+const HEADER = /\[([\w. \t-]+)]/y;
+const NUMBER = /[+-]?(?:0[xob][\da-fA-F_]+|\d[\d_]*(?:\.[\d_]+)?(?:[eE][+-]?[\d_]+)?|inf|nan)/y;
 const END_OF_LINE = /[ \t]*(?:#[^\r\n]*)?(?:\r?\n|$)/y;
 const LITERAL_STRING = /'([^'\r\n]*)'/y;
 const BASIC_STRING = /"((?:[^"\\\r\n]|\\[btnfr"\\]|\\u[\da-fA-F]{4}|\\U00(?:0[\da-fA-F]|10)[\da-fA-F]{4})*)"/y;
 const ESCAPE = /\\(?:u.{4}|U.{8}|.)/g;
 
-/** The keys and values of a file. An error names the line, but quotes nothing, since the file may hold a secret. */
-export function parseToml(text: string, file: string): Map<string, TomlValue> {
-    const reader = new Reader(text, file);
-    const table = new Map<string, TomlValue>();
-    while (reader.hasMore()) {
-        const key = reader.take(KEY)?.[1] ?? reader.fail('expected a setting, such as zone = "prod"');
-        if (table.has(key)) reader.fail("this setting is given twice: remove one");
-        table.set(key, reader.value());
-        if (!reader.take(END_OF_LINE)) reader.fail("expected the end of the line after the value");
-    }
-    return table;
-}
+/** An error names the line, but quotes nothing, since the file may hold a secret. */
+export function parseToml(text: string, file: string): Entry[] {
+    let position = 0;
+    const place = () => `${file}, line ${text.slice(0, position).split("\n").length}`;
 
-class Reader {
-    readonly #text: string;
-    readonly #file: string;
-    #position = 0;
-
-    constructor(text: string, file: string) {
-        this.#text = text;
-        this.#file = file;
+    function fail(why: string): never {
+        throw new TypeError(`${place()}: ${why}`);
     }
 
-    /** Skips blank lines and comments, and tells whether anything follows. */
-    hasMore(): boolean {
-        this.take(BLANK);
-        return this.#position < this.#text.length;
-    }
-
-    take(sticky: RegExp): RegExpExecArray | null {
-        sticky.lastIndex = this.#position;
-        const match = sticky.exec(this.#text);
-        if (match) this.#position = sticky.lastIndex;
+    function take(sticky: RegExp): RegExpExecArray | null {
+        sticky.lastIndex = position;
+        const match = sticky.exec(text);
+        if (match) position = sticky.lastIndex;
         return match;
     }
 
-    fail(why: string): never {
-        throw new TypeError(`${this.#file}, line ${this.#text.slice(0, this.#position).split("\n").length}: ${why}`);
+    function value(): TomlValue {
+        if (take(/\[/y)) return restOfArray();
+        const word = (take(/true|false/y) ?? take(NUMBER))?.[0];
+        if (word) return word === "true" || (word !== "false" && Number(word));
+        const string = take(LITERAL_STRING)?.[1] ?? take(BASIC_STRING)?.[1]?.replace(ESCAPE, unescaped);
+        return string ?? fail("expected text in quotes, a number, true, false, or a list in [ ]");
     }
 
-    value(): TomlValue {
-        if (this.take(/\[/y)) return this.#restOfArray();
-        const boolean = this.take(/true|false/y);
-        if (boolean) return boolean[0] === "true";
-        return this.#string() ?? this.fail("expected text in quotes, true, false, or a list in [ ]");
-    }
-
-    #restOfArray(): string[] {
-        const strings: string[] = [];
-        while (this.hasMore()) {
-            const string = this.#string();
-            if (string === undefined) break;
-            strings.push(string);
-            if (!this.hasMore() || !this.take(/,/y)) break;
+    function restOfArray(): TomlValue[] {
+        const values: TomlValue[] = [];
+        while (take(BLANK) && text[position] !== "]") {
+            values.push(value());
+            take(BLANK);
+            if (!take(/,/y)) break;
         }
-        return this.take(/]/y) ? strings : this.fail("expected texts in quotes with commas between them, and then ]");
+        return take(/]/y) ? values : fail("expected values with commas between them, and then ]");
     }
 
-    #string(): string | undefined {
-        return this.take(LITERAL_STRING)?.[1] ?? this.take(BASIC_STRING)?.[1]?.replace(ESCAPE, unescaped);
+    const entries: Entry[] = [];
+    let table: string[] = [];
+    while (take(BLANK) && position < text.length) {
+        const header = take(HEADER)?.[1];
+        const name = header ?? take(KEY)?.[1] ?? fail('expected a setting, such as zone = "prod"');
+        const path = [...(header ? [] : table), ...name.split(".").map((part) => part.trim())];
+        if (entries.some((each) => each.path.join() === path.join())) fail("this is given twice: remove one");
+        if (header) table = path;
+        entries.push({ path, place: place(), value: header ? undefined : value() });
+        if (!take(END_OF_LINE)) fail("expected the end of the line");
     }
+    return entries;
 }
 
 function unescaped(escape: string): string {

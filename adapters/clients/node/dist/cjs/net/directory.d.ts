@@ -12,6 +12,8 @@ export declare class Directory {
     #private;
     readonly hosts: readonly Host[];
     readonly members: Learned;
+    /** The servers run with `--dev`, by their list of members. */
+    isDev: boolean;
     constructor(settings: Settings);
     get configured(): Server[];
     get hasSeveral(): boolean;

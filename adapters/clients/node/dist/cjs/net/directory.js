@@ -11,12 +11,14 @@ const NOT_CONFIGURED = "no cluster is configured, so this client uses the server
 class Directory {
     hosts;
     members;
+    /** The servers run with `--dev`, by their list of members. */
+    isDev = false;
     #owner;
     #settings;
     /** The configured server that answered last, unless it has failed since. */
     #preferred;
     #membersVersion = "0";
-    /** The client uses loopback by default, and has neither warned of that nor heard that the server is for tests. */
+    /** The client uses loopback by default, and has not warned of that. */
     #owesWarning;
     constructor(settings) {
         this.hosts = settings.urls.map((address) => new server_js_1.Host({ address, role: "configured" }, settings));
@@ -77,8 +79,7 @@ class Directory {
         if (!members)
             return;
         this.#membersVersion = members.version;
-        if (members.isDev)
-            this.#owesWarning = false;
+        this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery)
             this.members.learn({ group: members.group, addresses });
@@ -89,7 +90,7 @@ class Directory {
             this.#preferred = server;
         this.#owner.onServed(server);
         this.members.onServed(server);
-        if (!isApi || !this.#owesWarning)
+        if (!isApi || this.isDev || !this.#owesWarning)
             return;
         this.#owesWarning = false;
         this.#settings.log.warnOnce(NOT_CONFIGURED);

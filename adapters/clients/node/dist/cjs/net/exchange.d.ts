@@ -9,7 +9,6 @@ export interface Outgoing {
     isAnonymous?: boolean;
     /** The request keeps no process alive. */
     background?: boolean;
-    needsNewConnection?: boolean;
     /** Called once, before the first byte of the request is written. */
     onWrite?: () => void;
 }
@@ -24,8 +23,6 @@ export type Transmit = (route: Route) => Promise<Incoming>;
 export declare class Exchange {
     #private;
     readonly answer: Promise<Incoming>;
-    /** Resolves when the request has been written, or has failed. */
-    readonly written: Promise<void>;
     constructor(outgoing: Outgoing, deliver: (transmit: Transmit) => Promise<Incoming>);
     get isConnecting(): boolean;
     /** Closes the connection, unless the answer is complete. */

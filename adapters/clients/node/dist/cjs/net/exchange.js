@@ -8,18 +8,14 @@ const pool_js_1 = require("./pool.js");
 /** One HTTP request that is under way. It may try several routes to its server, one after the other. */
 class Exchange {
     answer;
-    /** Resolves when the request has been written, or has failed. */
-    written;
     #outgoing;
-    #onWritten;
     /** The request on the present route, until its answer is complete. */
     #request;
     #hasWritten = false;
     #isClosed = false;
     constructor(outgoing, deliver) {
         this.#outgoing = outgoing;
-        this.written = new Promise((resolve) => (this.#onWritten = resolve));
-        this.answer = deliver((route) => this.#transmit(route)).finally(this.#onWritten);
+        this.answer = deliver((route) => this.#transmit(route));
     }
     get isConnecting() {
         return this.#request?.socket?.connecting ?? false;
@@ -32,9 +28,9 @@ class Exchange {
     async #transmit(route) {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, needsNewConnection, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, onWrite } = this.#outgoing;
         const request = http.request({
-            ...(0, pool_js_1.connectionFor)(route, needsNewConnection),
+            ...(0, pool_js_1.connectionFor)(route),
             auth: (0, node_url_1.urlToHttpOptions)(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,
@@ -43,7 +39,7 @@ class Exchange {
         });
         this.#request = request;
         let isTrusted = false;
-        request.once("finish", this.#onWritten).once("socket", (socket) => {
+        request.once("socket", (socket) => {
             if (background)
                 socket.unref();
             (0, pool_js_1.whenReady)(socket, () => {

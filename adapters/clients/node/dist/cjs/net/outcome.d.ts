@@ -9,8 +9,8 @@ export interface Answer<Body> {
 }
 /** An attempt that leaves the outcome of its request open. */
 export interface Failure {
-    /** After `rejected`, another attempt at the same server would fail in the same way. */
-    kind: "late" | "busy" | "timeout" | "rejected" | "not-listening" | "failed";
+    /** After `rejected`, another attempt at the same server would fail in the same way. After `old`, in the same form. */
+    kind: "waiting" | "old" | "late" | "busy" | "timeout" | "rejected" | "not-listening" | "failed";
     message: string;
     retryAfter?: number;
     /** The server says that this attempt had no effect. */
@@ -33,10 +33,10 @@ export type Outcome = Final | Failure;
 export interface Attempt {
     /** It never rejects. */
     outcome: Promise<Outcome>;
-    written: Promise<void>;
     close(): void;
 }
 export declare const TIMEOUT: Failure;
+export declare const WAITING: Failure;
 export declare function isFinal(outcome: Outcome): outcome is Final;
 /** The unusual answers that a request expects. */
 export interface Accepted {
@@ -44,6 +44,10 @@ export interface Accepted {
     acceptsTicket?: boolean;
     /** A body that is not JSON. */
     acceptsBytes?: boolean;
+    /** The refusal of an older server. */
+    isNewForm?: boolean;
+    /** The status 202, while the claim waits. */
+    asksAgain?: boolean;
 }
 export declare function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome;
 /** The outcome of an attempt whose connection failed. */

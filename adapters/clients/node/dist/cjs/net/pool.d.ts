@@ -10,7 +10,7 @@ export interface Route {
 }
 type Options = https.RequestOptions & Pick<Route, "authority">;
 /** The options of a request that select its connection. */
-export declare function connectionFor({ url, ip, ca, authority }: Route, needsNewConnection?: boolean): Options;
+export declare function connectionFor({ url, ip, ca, authority }: Route): Options;
 /** Calls `write` when the socket is connected, and with TLS only after its server has passed the check. */
 export declare function whenReady(socket: Socket, write: () => void): void;
 export declare function closeIdleConnections(ip: string, port: number): void;

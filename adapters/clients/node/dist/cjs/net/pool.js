@@ -27,23 +27,17 @@ class TlsAgent extends https.Agent {
         });
     }
 }
-function agents(keepAlive) {
-    const options = { keepAlive, timeout: IDLE_MS };
+const POOLING = { keepAlive: true, timeout: IDLE_MS };
+const agents = {
+    plain: new http.Agent(POOLING),
+    tls: new TlsAgent(POOLING),
     // `TlsAgent` checks the chain itself, and a resumed session would have none.
-    const ofCluster = { servername: authority_js_1.CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 };
-    return {
-        plain: new http.Agent(options),
-        tls: new TlsAgent(options),
-        cluster: new TlsAgent({ ...options, ...ofCluster }),
-    };
-}
-const pooled = agents(true);
-const unpooled = agents(false);
+    cluster: new TlsAgent({ ...POOLING, servername: authority_js_1.CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 }),
+};
 /** The options of a request that select its connection. */
-function connectionFor({ url, ip, ca, authority }, needsNewConnection = false) {
-    const { protocol } = url;
-    const agent = (needsNewConnection ? unpooled : pooled)[protocol === "http:" ? "plain" : authority ? "cluster" : "tls"];
-    return { protocol, hostname: ip, port: (0, address_js_1.portOf)(url), agent, ca, authority };
+function connectionFor({ url, ip, ca, authority }) {
+    const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
+    return { protocol: url.protocol, hostname: ip, port: (0, address_js_1.portOf)(url), agent, ca, authority };
 }
 /** Calls `write` when the socket is connected, and with TLS only after its server has passed the check. */
 function whenReady(socket, write) {
@@ -55,7 +49,7 @@ function whenReady(socket, write) {
         write();
 }
 function closeIdleConnections(ip, port) {
-    for (const [name, sockets = []] of Object.values(pooled).flatMap((agent) => Object.entries(agent.freeSockets))) {
+    for (const [name, sockets = []] of Object.values(agents).flatMap((agent) => Object.entries(agent.freeSockets))) {
         if (name.startsWith(`${ip}:${port}:`))
             for (const socket of [...sockets])
                 socket.destroy();

@@ -11,7 +11,7 @@ export interface Key {
 export declare function newKey(lifetime?: number): Key;
 export interface Request extends Accepted, Routed {
     method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-    /** The path within the zone, such as `locks/a`, or with a leading `/` that at the server. */
+    /** The path within the zone, such as `locks/a%2Fb:verify`, or with a leading `/` that at the server. */
     path: string;
     /** The fields, or a function that makes them for each attempt. */
     body?: object | (() => object);
@@ -23,7 +23,7 @@ export interface Request extends Accepted, Routed {
     timeout?: number;
     /** An attempt that has timed out stays open until the next has timed out too. */
     isRenewal?: boolean;
-    /** For a claim: how long it may wait. Checks of the server then replace the timeout. */
+    /** For a claim: how long it may wait. It does so in short requests. */
     wait?: number;
     /** For other requests: how long a healthy server may be silent. It is added to the timeout. */
     silence?: number;

@@ -1,24 +1,24 @@
 import type { Failure } from "./outcome.js";
+import type { Request } from "./request.js";
 export declare const TIMEOUT_MS: {
     first: number;
     most: number;
 };
-export interface Limits {
-    /** The timeout of the first attempt. */
-    timeout: number;
-    /** How long attempts may fail. */
-    patience: number;
-    /** The time at which the request fails in any case. */
-    deadline: number;
-}
 /** The timeouts and pauses of one request, and the time that it has left. */
 export declare class Schedule {
     #private;
-    constructor(limits: Limits);
-    get timeout(): number;
+    /** The `ask_again` of a claim that may wait, else 0. Like the timeout, it leaves time for the next server. */
+    readonly askAgain: number;
+    timeout: number;
+    /** `latency` is how long the last answered attempt took. */
+    constructor(request: Request, patience: number, latency: number, hasSeveralServers: boolean);
     get left(): number;
-    /** A server has the waiting claim, so earlier failures use up no patience. */
-    onServerHealthy(): void;
+    /** Whether the claim waits longer than an attempt at an older server, which is silent meanwhile. */
+    get outlastsOldAttempt(): boolean;
+    /** How long the next attempt may take. The time for which it asks to wait may exceed the patience. */
+    timeOfAttempt({ wait, silence }: Request, isOldForm: boolean): number;
+    /** The claim still waits, so earlier failures do not count. `sent` is when its attempt began. */
+    onWaiting(sent: number): void;
     /** A failure starts the patience of a request that has waited. */
     startPatience(): void;
     /** Returns the pause before the next attempt. It is 0 except after a round through all `servers`. */

@@ -23,8 +23,6 @@ export declare class Host {
 /** One IP address of a host, as one client knows it. It is the unit of failover. */
 export declare class Server {
     #private;
-    /** When it last answered with a status below 500, unless it has since answered with another. */
-    healthyAt: number;
     constructor(host: Host, ip?: string);
     get place(): Place;
     get name(): HostName;

@@ -40,8 +40,6 @@ class Host {
 exports.Host = Host;
 /** One IP address of a host, as one client knows it. It is the unit of failover. */
 class Server {
-    /** When it last answered with a status below 500, unless it has since answered with another. */
-    healthyAt = -Infinity;
     /** When a program first cancelled an attempt here, since the last answer or failure. */
     #cancelledAt;
     #host;
@@ -98,7 +96,6 @@ class Server {
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
                 this.#cancelledAt = undefined;
-                this.healthyAt = incoming.status < 500 ? (0, time_js_1.now)() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;
                 return incoming;

@@ -7,9 +7,9 @@ import type { Request } from "./request.js";
 export declare class Transport {
     #private;
     readonly cleanups: Cleanups;
+    readonly patience: number;
+    readonly log: Log;
     constructor(settings: Settings);
-    get patience(): number;
-    get log(): Log;
     /** Aborts when the client is closed. */
     get closed(): AbortSignal;
     /** Cancels all requests except cleanups, and refuses new ones. */

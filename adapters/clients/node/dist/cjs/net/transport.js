@@ -10,39 +10,35 @@ const directory_js_1 = require("./directory.js");
 const failures_js_1 = require("./failures.js");
 const outcome_js_1 = require("./outcome.js");
 const overdue_js_1 = require("./overdue.js");
+const paths_js_1 = require("./paths.js");
 const schedule_js_1 = require("./schedule.js");
-const wait_js_1 = require("./wait.js");
-/** After so long without an answer, a client that holds a lease or waits asks for the members. */
+/** After so long without an answer, a client that holds a lease asks for the members. */
 const MEMBERS_MS = 60_000;
-/** A share of a nearer deadline would be too short for a new connection. */
-const SHARED_MS_MIN = 1500;
 /** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT = { ...outcome_js_1.TIMEOUT };
 /** Sends a request to one server after another, until one knows its outcome. */
 class Transport {
     cleanups;
+    patience;
+    log;
     #settings;
     #directory;
     #closer = new AbortController();
-    /** The checks that are under way. All waiting claims share them. */
-    #checks = new Map();
+    #zone;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
     /** How long the last answered attempt took. */
     #latency = 0;
-    /** The leases and waiting claims that need current members, and the timer that asks for those. */
+    /** The leases that need current members, and the timer that asks for those. */
     #dependants = 0;
     #membersTimer;
     constructor(settings) {
         this.cleanups = new cleanups_js_1.Cleanups(settings.log);
+        this.patience = settings.patience;
+        this.log = settings.log;
         this.#settings = settings;
+        this.#zone = settings.zone;
         this.#directory = new directory_js_1.Directory(settings);
-    }
-    get patience() {
-        return this.#settings.patience;
-    }
-    get log() {
-        return this.#settings.log;
     }
     /** Aborts when the client is closed. */
     get closed() {
@@ -79,24 +75,21 @@ class Transport {
     }
     async send(request) {
         this.#directory.resolveNames();
-        const progress = {
-            schedule: this.#schedule(request),
-            options: this.#waitOptions(request),
-            overdue: new overdue_js_1.Overdue(),
-        };
-        const stopFollowing = request.wait || request.silence ? this.followMembers() : undefined;
+        const { patience = this.patience, signal, isCleanup, background } = request;
+        const schedule = new schedule_js_1.Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
+        const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
+        const progress = { schedule, options, overdue: new overdue_js_1.Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress));
         }
         finally {
             progress.overdue.close();
-            stopFollowing?.();
         }
     }
     async #repeat(request, progress) {
         const { schedule, options, overdue } = progress;
         const directory = this.#directory;
-        const failures = new failures_js_1.Failures(directory.hosts);
+        let failures = new failures_js_1.Failures(directory.hosts);
         let configured = directory.preferred;
         let learned = directory.learned(request);
         let hasLeft = false;
@@ -107,6 +100,8 @@ class Transport {
             if (schedule.left <= 0)
                 throw failures.error();
             const apiKey = this.#settings.apiKey();
+            const zone = this.#zone;
+            const sent = (0, time_js_1.now)();
             const isCutShort = schedule.left < schedule.timeout;
             // After a failure, a request goes to a learned server or a new address as soon as that is found. It does
             // so only once, since one that fails requests would leave a slow server no time to answer.
@@ -115,8 +110,19 @@ class Transport {
                 this.#onCancelled(server, request);
                 throw reason;
             });
+            if (progress.isOldForm && outcome.kind === "success")
+                (0, paths_js_1.checkLockName)(request.path, outcome.answer.body);
+            progress.isOldForm = outcome.kind === "old";
+            if (progress.isOldForm || (zone && this.#leavesZone(request, outcome)))
+                continue;
             if ((0, outcome_js_1.isFinal)(outcome))
                 return outcome;
+            if (outcome === outcome_js_1.WAITING) {
+                schedule.onWaiting(sent);
+                failures = new failures_js_1.Failures(directory.hosts);
+                hasLeft = false;
+                continue;
+            }
             if (outcome.mistake)
                 throw outcome.mistake;
             if (outcome.problem && this.#settings.apiKey() !== apiKey)
@@ -155,6 +161,16 @@ class Transport {
             learned = directory.learned(request);
         }
     }
+    /** Changes to the zone `default` if the outcome proves that the zone of a file is about another cluster. */
+    #leavesZone({ path }, outcome) {
+        const { devZoneWarning } = this.#settings;
+        const isUnknown = outcome.kind === "refusal" && outcome.problem.code === "unknown-zone";
+        if (!isUnknown || !devZoneWarning || !this.#directory.isDev || path.startsWith("/"))
+            return false;
+        this.#zone = undefined;
+        this.log.warnOnce(devZoneWarning);
+        return true;
+    }
     #onFailure(server, { method, path }, { kind, message }) {
         this.log.write("debug", `${method} ${path} failed at ${server.label}: ${message}`);
         if (kind !== "busy" && kind !== "late")
@@ -169,15 +185,12 @@ class Transport {
         this.#directory.moveOnFrom(server);
     }
     /** Whether further attempts would fail in the same way. */
-    #isRejected(request, failures) {
+    #isRejected({ isPersistent, isRenewal }, failures) {
         if (failures.problem && (failures.isComplete || !this.#settings.apiKey()))
             return true;
-        return failures.areFinal && !this.#persists(request);
-    }
-    /** The configured addresses may have passed to another cluster, while the members still serve. */
-    #persists({ isPersistent, isRenewal }) {
+        // The configured addresses may have passed to another cluster, while the members still serve.
         const { members } = this.#directory;
-        return isPersistent || (members.isKnown && (isRenewal || members.hasServed));
+        return failures.areFinal && !isPersistent && !(members.isKnown && (isRenewal || members.hasServed));
     }
     #indexOf({ isRaw }) {
         return this.#indexes[isRaw ? "raw" : "zone"];
@@ -192,36 +205,13 @@ class Transport {
             return request;
         }
     }
-    #waitOptions({ signal, isCleanup, background }) {
-        return { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-    }
-    #schedule(request) {
-        const { patience = this.patience, timeout, wait = 0, silence = 0, key, deadline = Infinity } = request;
-        return new schedule_js_1.Schedule({
-            timeout: this.#firstTimeout(this.#timeForServers(request), timeout),
-            patience,
-            deadline: Math.min((0, time_js_1.now)() + wait + silence + patience, key?.expires ?? Infinity, deadline),
-        });
-    }
-    /** The time that the attempts at several servers must share. */
-    #timeForServers({ patience = this.patience, deadline = Infinity }) {
-        return Math.min(patience, Math.max(deadline - (0, time_js_1.now)(), SHARED_MS_MIN));
-    }
-    #firstTimeout(patience, wanted = Infinity) {
-        // A silent server must leave time for the next.
-        const share = this.#directory.hasSeveral ? patience / 3 : Infinity;
-        return Math.min(Math.max(Math.min(wanted, share, schedule_js_1.TIMEOUT_MS.first), 2 * this.#latency), schedule_js_1.TIMEOUT_MS.most);
-    }
     /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server, request, index, progress, mayLeave) {
-        const { schedule, options, overdue } = progress;
-        if (request.wait) {
-            const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
-            const patience = this.#timeForServers(request);
-            return (0, wait_js_1.waitAt)({ send, check: () => this.#check(server, patience), patience }, schedule, options);
-        }
-        const attempt = this.#attempt(server, request, index, false);
-        const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        const { schedule, options, overdue, isOldForm } = progress;
+        const attempt = this.#attempt(server, request, index, progress);
+        const timeout = schedule.timeOfAttempt(request, isOldForm);
+        // An older server's refusal of the next attempt shows that it runs.
+        const ifSilent = isOldForm && schedule.outlastsOldAttempt ? outcome_js_1.WAITING : outcome_js_1.TIMEOUT;
         let outcome;
         let stopListening;
         const found = new Promise((resolve) => {
@@ -229,7 +219,7 @@ class Transport {
                 stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
-            outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? outcome_js_1.TIMEOUT;
+            outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
             return outcome;
         }
         finally {
@@ -240,12 +230,16 @@ class Transport {
                 attempt.close();
         }
     }
-    #attempt(server, request, index, needsNewConnection) {
-        const { method, token, key, background } = request;
-        const { zone } = this.#settings;
-        const base = zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(zone)}/`;
-        const path = request.path.startsWith("/") ? request.path : base + request.path;
-        const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
+    #attempt(server, request, index, { schedule, isOldForm }) {
+        const { askAgain } = schedule;
+        const { method, token, key, background, isRaw } = request;
+        const isNewForm = !isRaw && !isOldForm;
+        const asksAgain = isNewForm && askAgain > 0;
+        const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
+        const target = isNewForm ? (0, paths_js_1.withNamesInQuery)(request.path) : request.path;
+        const path = target.startsWith("/") ? target : base + target;
+        const fields = typeof request.body === "function" ? request.body() : request.body;
+        const body = request.body && JSON.stringify(asksAgain ? { ...fields, ask_again: (0, time_js_1.span)(askAgain) } : fields);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
         const headers = {
             ...this.#directory.headersFor(server),
@@ -257,50 +251,28 @@ class Transport {
         };
         const sent = (0, time_js_1.now)();
         const onWrite = key && (() => (key.uncertain += 1));
-        const exchange = server.send({ method, path, headers, body, background, needsNewConnection, onWrite });
+        const exchange = server.send({ method, path, headers, body, background, onWrite });
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = (0, time_js_1.now)() - sent;
-            if (!request.ignoresIndex)
-                this.#keepIndex(incoming, request.isRaw);
+            const answered = incoming.headers["lock-index"];
+            if (answered && !request.ignoresIndex)
+                this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
             this.#directory.onAnswer(server, incoming, request);
-            const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, request);
-            if ((0, outcome_js_1.isFinal)(outcome))
+            const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, { ...request, isNewForm, asksAgain });
+            if ((0, outcome_js_1.isFinal)(outcome) || outcome === outcome_js_1.WAITING)
                 this.#onServed(server, path);
             else if (key && outcome.isNotApplied)
                 key.uncertain -= 1;
             return outcome;
         }, outcome_js_1.failureOf);
-        return { outcome, written: exchange.written, close: () => exchange.close() };
+        return { outcome, close: () => exchange.close() };
     }
     #onServed(server, path) {
         const isApi = path.startsWith("/v1/");
         this.#directory.onServed(server, isApi);
         if (isApi && server.place.role !== "owner")
             this.#membersTimer?.refresh();
-    }
-    #keepIndex({ headers }, isRaw = false) {
-        const log = isRaw ? "raw" : "zone";
-        this.#indexes[log] = String(headers["lock-index"] ?? this.#indexes[log]);
-    }
-    async #check(server, patience) {
-        if ((0, time_js_1.now)() - server.healthyAt < (0, wait_js_1.checkInterval)(patience))
-            return undefined;
-        const check = this.#checks.get(server) ?? this.#askIfReady(server, patience).finally(() => this.#checks.delete(server));
-        this.#checks.set(server, check);
-        return check;
-    }
-    async #askIfReady(server, patience) {
-        const exchange = server.send({ method: "GET", path: "/readyz", background: true });
-        const status = exchange.answer.then((incoming) => {
-            this.#keepIndex(incoming);
-            return incoming.status;
-        }, outcome_js_1.failureOf);
-        const result = (await (0, abort_js_1.within)(this.#firstTimeout(patience), [status], { background: true })) ?? outcome_js_1.TIMEOUT;
-        exchange.close();
-        if (typeof result !== "number")
-            return result;
-        return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
     }
     /** Logs the warnings of an answer, and returns it or throws its error. */
     #finish(outcome) {

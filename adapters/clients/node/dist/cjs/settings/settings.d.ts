@@ -33,6 +33,8 @@ export interface Settings {
     apiKey: Replaceable;
     ca: Replaceable;
     zone: string | undefined;
+    /** Set if a server with `--dev` that lacks the zone may be used without it. The client then logs this. */
+    devZoneWarning: string | undefined;
     discovery: boolean;
     holder: string;
     patience: number;

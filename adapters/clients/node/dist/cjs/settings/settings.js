@@ -32,12 +32,16 @@ function settingsOf(options, env) {
             throw new TypeError(`"${address.origin}" has no TLS, but a ca is given: write https://`);
         address.needsProof = keySource.file !== undefined && !(0, sources_js_1.lists)(keySource, address);
     }
+    const zoneSource = sourceWith("zone");
+    const mayBeTest = zoneSource.file && addresses.every((each) => each.isLoopback && !(0, sources_js_1.lists)(zoneSource, each));
+    const lacksZone = `the server runs with --dev, and lacks the zone ${zoneSource.zone} of ${zoneSource.file}`;
     return {
         urls: addresses,
         isConfigured: sources.some(sources_js_1.hasAddresses),
         apiKey,
         ca,
-        zone: sourceWith("zone").zone || undefined,
+        zone: zoneSource.zone || undefined,
+        devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
         holder: holder ?? `${(0, node_os_1.hostname)()}:${process.pid}`,
         patience: (0, time_js_1.timeoutMillis)("patience", patience ?? "30s"),

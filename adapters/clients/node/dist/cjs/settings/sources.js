@@ -25,31 +25,27 @@ function lists(source, address) {
 /** The sources that count, the most important first. */
 function sourcesOf(given, env, log) {
     const sources = [given, variables(env)];
-    const ofOtherClusters = [];
-    for (const file of [login(env, log), machineFile(env, log)]) {
-        if (!file || !addsTo(sources, file))
+    const named = (0, text_js_1.bare)(env["TENURE_CLIENT_FILE"]);
+    for (const place of [login(env), { file: named ?? exports.MACHINE_FILE, isNamed: named !== undefined }]) {
+        const hasZone = sources.some(({ zone }) => zone !== undefined);
+        const file = place && readIfPresent(place, !hasZone || !sources.some(hasAddresses), log);
+        if (!file)
             continue;
         const addresses = addressesIn(sources.find(hasAddresses) ?? {});
-        if (addresses.some((address) => address.isLoopback && !lists(file, address)))
-            continue;
         // During a rotation of the token key, the API keys of one cluster name two authorities.
-        const isOurs = addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources);
-        (isOurs ? sources : ofOtherClusters).push(file);
-    }
-    const skipped = ofOtherClusters.find(({ zone }) => zone !== undefined);
-    if (skipped && sources.every(({ zone }) => zone === undefined)) {
-        log.warnOnce(`${skipped.file} is skipped, because its API key is of another cluster: its zone ${skipped.zone} does not ` +
-            "apply. Set TENURE_ZONE to choose the zone");
+        if (addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources)) {
+            const mayBeTest = addresses.some((address) => address.isLoopback && !lists(file, address));
+            sources.push(mayBeTest ? { ...file, apiKey: undefined, discovery: undefined } : file);
+        }
+        else if (file.zone && !hasZone) {
+            const effect = `its zone ${file.zone} does not apply. Set TENURE_ZONE to choose the zone`;
+            log.warnOnce(`${file.file} is skipped, because its API key is of another cluster: ${effect}`);
+        }
     }
     return sources;
 }
 function addressesIn({ urls, endpoints }) {
     return [...(0, address_js_1.addressesOf)(urls, { isNative: false }), ...(0, address_js_1.addressesOf)(endpoints, { isNative: true })];
-}
-function addsTo(earlier, file) {
-    const adds = (has) => has(file) && !earlier.some(has);
-    const names = ["apiKey", "zone", "discovery"];
-    return adds(hasAddresses) || names.some((name) => adds((source) => source[name] !== undefined));
 }
 function namesOtherAuthority(file, earlier) {
     const ours = authorityOf(earlier.find(({ apiKey }) => apiKey !== undefined));
@@ -75,59 +71,84 @@ function variables(env) {
 function switchOf(name, value) {
     if (value === undefined)
         return undefined;
-    if (/^(true|on|1)$/i.test(String(value)))
+    const text = Array.isArray(value) ? "" : String(value);
+    if (/^(true|yes|on|1)$/i.test(text))
         return true;
-    if (/^(false|off|0)$/i.test(String(value)))
+    if (/^(false|no|off|0)$/i.test(text))
         return false;
     throw new TypeError(`${name} must be true or false`);
 }
-function login(env, log) {
+function login(env) {
+    const named = env["XDG_CONFIG_HOME"] ?? "";
+    if ((0, node_path_1.isAbsolute)(named))
+        return { file: (0, node_path_1.join)(named, "tenure/client.toml"), home: named };
     try {
-        const named = env["XDG_CONFIG_HOME"] ?? "";
-        const folder = (0, node_path_1.isAbsolute)(named) ? named : (0, node_path_1.join)(env["HOME"] || (0, node_os_1.homedir)(), ".config");
-        return (0, node_path_1.isAbsolute)(folder) ? readFile((0, node_path_1.join)(folder, "tenure", "client.toml"), log) : undefined;
+        const home = env["HOME"] || (0, node_os_1.homedir)();
+        return (0, node_path_1.isAbsolute)(home) ? { file: (0, node_path_1.join)(home, ".config/tenure/client.toml"), home } : undefined;
+    }
+    catch {
+        return undefined; // the account has no home directory
+    }
+}
+/** `isNeeded`: the addresses or the zone could come from this file. */
+function readIfPresent({ file, isNamed, home }, isNeeded, log) {
+    try {
+        return readFile(file, log);
     }
     catch (error) {
-        // The home directory may be missing, or another account's.
-        if (error.code)
+        const { code } = error;
+        const isAbsent = code === "ENOENT" || code === "ENOTDIR";
+        if (!code || (isAbsent && isNamed))
+            throw error;
+        if (isAbsent || !isNeeded)
             return undefined;
-        throw error;
+        if (!home || mayEnter(home))
+            throw error;
+        log.warnOnce(`${file} is skipped, because this process may not enter ${home}: set HOME or XDG_CONFIG_HOME`);
+        return undefined;
     }
 }
-function machineFile(env, log) {
-    const named = (0, text_js_1.bare)(env["TENURE_CLIENT_FILE"]);
-    return named || (0, node_fs_1.existsSync)(exports.MACHINE_FILE) ? readFile(named ?? exports.MACHINE_FILE, log) : undefined;
+function mayEnter(folder) {
+    try {
+        return (0, node_fs_1.statSync)(`${folder}/.`).isDirectory();
+    }
+    catch {
+        return false;
+    }
 }
 function readFile(file, log) {
-    const table = (0, toml_js_1.parseToml)((0, text_js_1.readText)(file), file);
-    for (const key of table.keys()) {
-        if (KEYS.includes(key))
-            continue;
-        log.warnOnce(`${file}: the setting ${(0, text_js_1.withoutKeys)(key)} is unknown, and ignored: use ${KEYS.join(", ")}`);
+    const source = { file };
+    for (const { path, value, place } of (0, toml_js_1.parseToml)((0, text_js_1.readText)(file), file)) {
+        const key = path.find((part) => KEYS.includes(part));
+        const name = (0, text_js_1.withoutKeys)(path.join("."));
+        if (!key)
+            log.warnOnce(`${file}: the setting ${name} is unknown, and ignored: use ${KEYS.join(", ")}`);
+        else if (path.length > 1 || value === undefined)
+            throw new TypeError(`${place}: ${name} is a table, or in one: write ${key} = … above all tables`);
+        else if (key === "discovery")
+            source.discovery = switchOf(`${place}: discovery`, value);
+        else if (key === "urls" || key === "endpoints")
+            source[key] = addressList(`${place}: ${key}`, value);
+        else
+            source[key === "zone" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
+        if (key === "zone" && !source.zone)
+            log.warnOnce(`${file}: the zone is empty, and ignored: name one, or remove it`);
     }
-    const text = (key) => {
-        const value = table.get(key);
-        if (value === undefined || typeof value === "string")
-            return (0, text_js_1.bare)(value);
-        throw new TypeError(`${file}: ${key} must be text in quotes`);
-    };
-    const list = (key) => {
-        const value = table.get(key);
-        const addresses = Array.isArray(value) ? (0, text_js_1.bare)(value.join()) : text(key);
-        try {
-            (0, address_js_1.addressesOf)(addresses, { isNative: false });
-        }
-        catch (error) {
-            throw new TypeError(`${file}: ${key}: ${error.message}`);
-        }
-        return addresses;
-    };
-    return {
-        file,
-        urls: list("urls"),
-        endpoints: list("endpoints"),
-        apiKey: text("api_key")?.replace(/^@(?!~\/)(.*)/s, (_, path) => `@${(0, node_path_1.resolve)((0, node_path_1.dirname)(file), path)}`),
-        zone: text("zone"),
-        discovery: switchOf(`${file}: discovery`, table.get("discovery")),
-    };
+    source.apiKey = source.apiKey?.replace(/^@(?!~\/)(.*)/s, (_, path) => `@${(0, node_path_1.resolve)((0, node_path_1.dirname)(file), path)}`);
+    return source;
+}
+function textOf(name, value) {
+    if (typeof value === "string")
+        return (0, text_js_1.bare)(value);
+    throw new TypeError(`${name} must be text in quotes`);
+}
+function addressList(name, value) {
+    const texts = (Array.isArray(value) ? value : [value]).map((each) => textOf(name, each) ?? "");
+    try {
+        (0, address_js_1.addressesOf)(texts, { isNative: false });
+    }
+    catch (error) {
+        throw new TypeError(`${name}: ${error.message}`);
+    }
+    return (0, text_js_1.bare)(texts.join());
 }

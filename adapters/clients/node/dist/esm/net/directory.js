@@ -7,6 +7,7 @@ const NOT_CONFIGURED = "no cluster is configured, so this client uses the server
 export class Directory {
     hosts;
     members;
+    isDev = false;
     #owner;
     #settings;
     #preferred;
@@ -63,8 +64,7 @@ export class Directory {
         if (!members)
             return;
         this.#membersVersion = members.version;
-        if (members.isDev)
-            this.#owesWarning = false;
+        this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         if (discovery)
             this.members.learn({ group: members.group, addresses });
@@ -74,7 +74,7 @@ export class Directory {
             this.#preferred = server;
         this.#owner.onServed(server);
         this.members.onServed(server);
-        if (!isApi || !this.#owesWarning)
+        if (!isApi || this.isDev || !this.#owesWarning)
             return;
         this.#owesWarning = false;
         this.#settings.log.warnOnce(NOT_CONFIGURED);

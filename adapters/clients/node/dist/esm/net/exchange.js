@@ -4,16 +4,13 @@ import { HandshakeFailure, Untrusted } from "./authority.js";
 import { connectionFor, whenReady } from "./pool.js";
 export class Exchange {
     answer;
-    written;
     #outgoing;
-    #onWritten;
     #request;
     #hasWritten = false;
     #isClosed = false;
     constructor(outgoing, deliver) {
         this.#outgoing = outgoing;
-        this.written = new Promise((resolve) => (this.#onWritten = resolve));
-        this.answer = deliver((route) => this.#transmit(route)).finally(this.#onWritten);
+        this.answer = deliver((route) => this.#transmit(route));
     }
     get isConnecting() {
         return this.#request?.socket?.connecting ?? false;
@@ -25,9 +22,9 @@ export class Exchange {
     async #transmit(route) {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, needsNewConnection, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, onWrite } = this.#outgoing;
         const request = http.request({
-            ...connectionFor(route, needsNewConnection),
+            ...connectionFor(route),
             auth: urlToHttpOptions(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,
@@ -35,7 +32,7 @@ export class Exchange {
         });
         this.#request = request;
         let isTrusted = false;
-        request.once("finish", this.#onWritten).once("socket", (socket) => {
+        request.once("socket", (socket) => {
             if (background)
                 socket.unref();
             whenReady(socket, () => {

@@ -2,19 +2,22 @@ import { refusal } from "../errors.js";
 import { Untrusted } from "./authority.js";
 import { isRefused } from "./server.js";
 export const TIMEOUT = { kind: "timeout", message: "no answer" };
+export const WAITING = { kind: "waiting", message: "the claim waits" };
 export function isFinal(outcome) {
     return outcome.kind === "success" || outcome.kind === "refusal";
 }
 export function outcomeOf({ status, headers, bytes }, sent, accepted) {
+    const type = headers["content-type"] ?? "";
+    if (status === 202 && accepted.asksAgain && type.startsWith("application/json"))
+        return WAITING;
     if (status === 202 && !accepted.acceptsTicket)
         return { kind: "failed", message: "no majority has ended the wait" };
-    const type = headers["content-type"] ?? "";
     const index = headers["lock-index"];
     const success = (body) => ({ kind: "success", answer: { body, sent, index: String(index) } });
     const json = () => JSON.parse(bytes.toString());
     try {
         if (type.startsWith("application/problem+json"))
-            return outcomeOfProblem(json());
+            return outcomeOfProblem(json(), accepted);
         if (status < 300 && type.startsWith("application/json"))
             return success(json());
         if (status < 300 && accepted.acceptsBytes && headers["request-id"])
@@ -28,11 +31,14 @@ export function outcomeOf({ status, headers, bytes }, sent, accepted) {
         : undefined;
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
 }
-function outcomeOfProblem(problem) {
-    const { code, status, retry_after_ms } = problem;
+function outcomeOfProblem(problem, { isNewForm }) {
+    const { code, field, status, retry_after_ms } = problem;
     if (typeof code !== "string")
         throw new TypeError("a problem of Tenure has a code");
     const failure = { message: refusal(problem).message, isNotApplied: problem.outcome === "not_applied" };
+    const isOld = isNewForm && code === "unknown-field" && (field === "name" || field === "ask_again");
+    if (isOld)
+        return { ...failure, kind: "old", isNotApplied: true };
     if (code === "late")
         return { ...failure, kind: "late" };
     if (code === "unauthenticated")

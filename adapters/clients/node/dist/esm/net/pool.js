@@ -19,21 +19,15 @@ class TlsAgent extends https.Agent {
         });
     }
 }
-function agents(keepAlive) {
-    const options = { keepAlive, timeout: IDLE_MS };
-    const ofCluster = { servername: CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 };
-    return {
-        plain: new http.Agent(options),
-        tls: new TlsAgent(options),
-        cluster: new TlsAgent({ ...options, ...ofCluster }),
-    };
-}
-const pooled = agents(true);
-const unpooled = agents(false);
-export function connectionFor({ url, ip, ca, authority }, needsNewConnection = false) {
-    const { protocol } = url;
-    const agent = (needsNewConnection ? unpooled : pooled)[protocol === "http:" ? "plain" : authority ? "cluster" : "tls"];
-    return { protocol, hostname: ip, port: portOf(url), agent, ca, authority };
+const POOLING = { keepAlive: true, timeout: IDLE_MS };
+const agents = {
+    plain: new http.Agent(POOLING),
+    tls: new TlsAgent(POOLING),
+    cluster: new TlsAgent({ ...POOLING, servername: CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 }),
+};
+export function connectionFor({ url, ip, ca, authority }) {
+    const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
+    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority };
 }
 export function whenReady(socket, write) {
     if ("encrypted" in socket && !secured.has(socket))
@@ -44,7 +38,7 @@ export function whenReady(socket, write) {
         write();
 }
 export function closeIdleConnections(ip, port) {
-    for (const [name, sockets = []] of Object.values(pooled).flatMap((agent) => Object.entries(agent.freeSockets))) {
+    for (const [name, sockets = []] of Object.values(agents).flatMap((agent) => Object.entries(agent.freeSockets))) {
         if (name.startsWith(`${ip}:${port}:`))
             for (const socket of [...sockets])
                 socket.destroy();

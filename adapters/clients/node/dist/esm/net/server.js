@@ -30,7 +30,6 @@ export class Host {
     }
 }
 export class Server {
-    healthyAt = -Infinity;
     #cancelledAt;
     #host;
     #ip;
@@ -81,7 +80,6 @@ export class Server {
             return this.#sendToEitherPort(async (url) => {
                 const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
                 this.#cancelledAt = undefined;
-                this.healthyAt = incoming.status < 500 ? now() : -Infinity;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;
                 return incoming;

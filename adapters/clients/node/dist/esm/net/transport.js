@@ -1,36 +1,34 @@
 import { throwIfAborted, within } from "../abort.js";
 import { Cleanups } from "../cleanups.js";
 import { TenureError, refusal } from "../errors.js";
-import { now } from "../time.js";
+import { now, span } from "../time.js";
 import { Directory } from "./directory.js";
 import { Failures } from "./failures.js";
-import { TIMEOUT, failureOf, isFinal, outcomeOf } from "./outcome.js";
+import { TIMEOUT, WAITING, failureOf, isFinal, outcomeOf } from "./outcome.js";
 import { Overdue } from "./overdue.js";
+import { checkLockName, withNamesInQuery } from "./paths.js";
 import { Schedule, TIMEOUT_MS } from "./schedule.js";
-import { checkInterval, waitAt } from "./wait.js";
 const MEMBERS_MS = 60_000;
-const SHARED_MS_MIN = 1500;
 const LEFT = { ...TIMEOUT };
 export class Transport {
     cleanups;
+    patience;
+    log;
     #settings;
     #directory;
     #closer = new AbortController();
-    #checks = new Map();
+    #zone;
     #indexes = { zone: "0", raw: "0" };
     #latency = 0;
     #dependants = 0;
     #membersTimer;
     constructor(settings) {
         this.cleanups = new Cleanups(settings.log);
+        this.patience = settings.patience;
+        this.log = settings.log;
         this.#settings = settings;
+        this.#zone = settings.zone;
         this.#directory = new Directory(settings);
-    }
-    get patience() {
-        return this.#settings.patience;
-    }
-    get log() {
-        return this.#settings.log;
     }
     get closed() {
         return this.#closer.signal;
@@ -63,24 +61,21 @@ export class Transport {
     }
     async send(request) {
         this.#directory.resolveNames();
-        const progress = {
-            schedule: this.#schedule(request),
-            options: this.#waitOptions(request),
-            overdue: new Overdue(),
-        };
-        const stopFollowing = request.wait || request.silence ? this.followMembers() : undefined;
+        const { patience = this.patience, signal, isCleanup, background } = request;
+        const schedule = new Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
+        const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
+        const progress = { schedule, options, overdue: new Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress));
         }
         finally {
             progress.overdue.close();
-            stopFollowing?.();
         }
     }
     async #repeat(request, progress) {
         const { schedule, options, overdue } = progress;
         const directory = this.#directory;
-        const failures = new Failures(directory.hosts);
+        let failures = new Failures(directory.hosts);
         let configured = directory.preferred;
         let learned = directory.learned(request);
         let hasLeft = false;
@@ -91,14 +86,27 @@ export class Transport {
             if (schedule.left <= 0)
                 throw failures.error();
             const apiKey = this.#settings.apiKey();
+            const zone = this.#zone;
+            const sent = now();
             const isCutShort = schedule.left < schedule.timeout;
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
             const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
                 this.#onCancelled(server, request);
                 throw reason;
             });
+            if (progress.isOldForm && outcome.kind === "success")
+                checkLockName(request.path, outcome.answer.body);
+            progress.isOldForm = outcome.kind === "old";
+            if (progress.isOldForm || (zone && this.#leavesZone(request, outcome)))
+                continue;
             if (isFinal(outcome))
                 return outcome;
+            if (outcome === WAITING) {
+                schedule.onWaiting(sent);
+                failures = new Failures(directory.hosts);
+                hasLeft = false;
+                continue;
+            }
             if (outcome.mistake)
                 throw outcome.mistake;
             if (outcome.problem && this.#settings.apiKey() !== apiKey)
@@ -136,6 +144,15 @@ export class Transport {
             learned = directory.learned(request);
         }
     }
+    #leavesZone({ path }, outcome) {
+        const { devZoneWarning } = this.#settings;
+        const isUnknown = outcome.kind === "refusal" && outcome.problem.code === "unknown-zone";
+        if (!isUnknown || !devZoneWarning || !this.#directory.isDev || path.startsWith("/"))
+            return false;
+        this.#zone = undefined;
+        this.log.warnOnce(devZoneWarning);
+        return true;
+    }
     #onFailure(server, { method, path }, { kind, message }) {
         this.log.write("debug", `${method} ${path} failed at ${server.label}: ${message}`);
         if (kind !== "busy" && kind !== "late")
@@ -148,14 +165,11 @@ export class Transport {
         this.#onFailure(server, request, TIMEOUT);
         this.#directory.moveOnFrom(server);
     }
-    #isRejected(request, failures) {
+    #isRejected({ isPersistent, isRenewal }, failures) {
         if (failures.problem && (failures.isComplete || !this.#settings.apiKey()))
             return true;
-        return failures.areFinal && !this.#persists(request);
-    }
-    #persists({ isPersistent, isRenewal }) {
         const { members } = this.#directory;
-        return isPersistent || (members.isKnown && (isRenewal || members.hasServed));
+        return failures.areFinal && !isPersistent && !(members.isKnown && (isRenewal || members.hasServed));
     }
     #indexOf({ isRaw }) {
         return this.#indexes[isRaw ? "raw" : "zone"];
@@ -170,33 +184,11 @@ export class Transport {
             return request;
         }
     }
-    #waitOptions({ signal, isCleanup, background }) {
-        return { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-    }
-    #schedule(request) {
-        const { patience = this.patience, timeout, wait = 0, silence = 0, key, deadline = Infinity } = request;
-        return new Schedule({
-            timeout: this.#firstTimeout(this.#timeForServers(request), timeout),
-            patience,
-            deadline: Math.min(now() + wait + silence + patience, key?.expires ?? Infinity, deadline),
-        });
-    }
-    #timeForServers({ patience = this.patience, deadline = Infinity }) {
-        return Math.min(patience, Math.max(deadline - now(), SHARED_MS_MIN));
-    }
-    #firstTimeout(patience, wanted = Infinity) {
-        const share = this.#directory.hasSeveral ? patience / 3 : Infinity;
-        return Math.min(Math.max(Math.min(wanted, share, TIMEOUT_MS.first), 2 * this.#latency), TIMEOUT_MS.most);
-    }
     async #try(server, request, index, progress, mayLeave) {
-        const { schedule, options, overdue } = progress;
-        if (request.wait) {
-            const send = (isNew) => this.#attempt(server, request, this.#indexOf(request), isNew);
-            const patience = this.#timeForServers(request);
-            return waitAt({ send, check: () => this.#check(server, patience), patience }, schedule, options);
-        }
-        const attempt = this.#attempt(server, request, index, false);
-        const timeout = Math.min(schedule.timeout + (request.silence ?? 0), schedule.left);
+        const { schedule, options, overdue, isOldForm } = progress;
+        const attempt = this.#attempt(server, request, index, progress);
+        const timeout = schedule.timeOfAttempt(request, isOldForm);
+        const ifSilent = isOldForm && schedule.outlastsOldAttempt ? WAITING : TIMEOUT;
         let outcome;
         let stopListening;
         const found = new Promise((resolve) => {
@@ -204,7 +196,7 @@ export class Transport {
                 stopListening = this.#directory.onFound(server, request, () => resolve(LEFT));
         });
         try {
-            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? TIMEOUT;
+            outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
             return outcome;
         }
         finally {
@@ -215,12 +207,16 @@ export class Transport {
                 attempt.close();
         }
     }
-    #attempt(server, request, index, needsNewConnection) {
-        const { method, token, key, background } = request;
-        const { zone } = this.#settings;
-        const base = zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(zone)}/`;
-        const path = request.path.startsWith("/") ? request.path : base + request.path;
-        const body = request.body && JSON.stringify(typeof request.body === "function" ? request.body() : request.body);
+    #attempt(server, request, index, { schedule, isOldForm }) {
+        const { askAgain } = schedule;
+        const { method, token, key, background, isRaw } = request;
+        const isNewForm = !isRaw && !isOldForm;
+        const asksAgain = isNewForm && askAgain > 0;
+        const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
+        const target = isNewForm ? withNamesInQuery(request.path) : request.path;
+        const path = target.startsWith("/") ? target : base + target;
+        const fields = typeof request.body === "function" ? request.body() : request.body;
+        const body = request.body && JSON.stringify(asksAgain ? { ...fields, ask_again: span(askAgain) } : fields);
         const isRelease = method === "DELETE" && token !== undefined;
         const headers = {
             ...this.#directory.headersFor(server),
@@ -232,50 +228,28 @@ export class Transport {
         };
         const sent = now();
         const onWrite = key && (() => (key.uncertain += 1));
-        const exchange = server.send({ method, path, headers, body, background, needsNewConnection, onWrite });
+        const exchange = server.send({ method, path, headers, body, background, onWrite });
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = now() - sent;
-            if (!request.ignoresIndex)
-                this.#keepIndex(incoming, request.isRaw);
+            const answered = incoming.headers["lock-index"];
+            if (answered && !request.ignoresIndex)
+                this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
             this.#directory.onAnswer(server, incoming, request);
-            const outcome = outcomeOf(incoming, sent, request);
-            if (isFinal(outcome))
+            const outcome = outcomeOf(incoming, sent, { ...request, isNewForm, asksAgain });
+            if (isFinal(outcome) || outcome === WAITING)
                 this.#onServed(server, path);
             else if (key && outcome.isNotApplied)
                 key.uncertain -= 1;
             return outcome;
         }, failureOf);
-        return { outcome, written: exchange.written, close: () => exchange.close() };
+        return { outcome, close: () => exchange.close() };
     }
     #onServed(server, path) {
         const isApi = path.startsWith("/v1/");
         this.#directory.onServed(server, isApi);
         if (isApi && server.place.role !== "owner")
             this.#membersTimer?.refresh();
-    }
-    #keepIndex({ headers }, isRaw = false) {
-        const log = isRaw ? "raw" : "zone";
-        this.#indexes[log] = String(headers["lock-index"] ?? this.#indexes[log]);
-    }
-    async #check(server, patience) {
-        if (now() - server.healthyAt < checkInterval(patience))
-            return undefined;
-        const check = this.#checks.get(server) ?? this.#askIfReady(server, patience).finally(() => this.#checks.delete(server));
-        this.#checks.set(server, check);
-        return check;
-    }
-    async #askIfReady(server, patience) {
-        const exchange = server.send({ method: "GET", path: "/readyz", background: true });
-        const status = exchange.answer.then((incoming) => {
-            this.#keepIndex(incoming);
-            return incoming.status;
-        }, failureOf);
-        const result = (await within(this.#firstTimeout(patience), [status], { background: true })) ?? TIMEOUT;
-        exchange.close();
-        if (typeof result !== "number")
-            return result;
-        return result < 500 ? undefined : { kind: "failed", message: `it is not ready (status ${result})` };
     }
     #finish(outcome) {
         const body = outcome.kind === "success" ? outcome.answer.body : outcome.problem;

@@ -28,12 +28,16 @@ export function settingsOf(options, env) {
             throw new TypeError(`"${address.origin}" has no TLS, but a ca is given: write https://`);
         address.needsProof = keySource.file !== undefined && !lists(keySource, address);
     }
+    const zoneSource = sourceWith("zone");
+    const mayBeTest = zoneSource.file && addresses.every((each) => each.isLoopback && !lists(zoneSource, each));
+    const lacksZone = `the server runs with --dev, and lacks the zone ${zoneSource.zone} of ${zoneSource.file}`;
     return {
         urls: addresses,
         isConfigured: sources.some(hasAddresses),
         apiKey,
         ca,
-        zone: sourceWith("zone").zone || undefined,
+        zone: zoneSource.zone || undefined,
+        devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
         holder: holder ?? `${hostname()}:${process.pid}`,
         patience: timeoutMillis("patience", patience ?? "30s"),

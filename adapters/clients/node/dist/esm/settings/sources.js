@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
 import { addressesOf } from "./address.js";
@@ -15,30 +15,26 @@ export function lists(source, address) {
 }
 export function sourcesOf(given, env, log) {
     const sources = [given, variables(env)];
-    const ofOtherClusters = [];
-    for (const file of [login(env, log), machineFile(env, log)]) {
-        if (!file || !addsTo(sources, file))
+    const named = bare(env["TENURE_CLIENT_FILE"]);
+    for (const place of [login(env), { file: named ?? MACHINE_FILE, isNamed: named !== undefined }]) {
+        const hasZone = sources.some(({ zone }) => zone !== undefined);
+        const file = place && readIfPresent(place, !hasZone || !sources.some(hasAddresses), log);
+        if (!file)
             continue;
         const addresses = addressesIn(sources.find(hasAddresses) ?? {});
-        if (addresses.some((address) => address.isLoopback && !lists(file, address)))
-            continue;
-        const isOurs = addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources);
-        (isOurs ? sources : ofOtherClusters).push(file);
-    }
-    const skipped = ofOtherClusters.find(({ zone }) => zone !== undefined);
-    if (skipped && sources.every(({ zone }) => zone === undefined)) {
-        log.warnOnce(`${skipped.file} is skipped, because its API key is of another cluster: its zone ${skipped.zone} does not ` +
-            "apply. Set TENURE_ZONE to choose the zone");
+        if (addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources)) {
+            const mayBeTest = addresses.some((address) => address.isLoopback && !lists(file, address));
+            sources.push(mayBeTest ? { ...file, apiKey: undefined, discovery: undefined } : file);
+        }
+        else if (file.zone && !hasZone) {
+            const effect = `its zone ${file.zone} does not apply. Set TENURE_ZONE to choose the zone`;
+            log.warnOnce(`${file.file} is skipped, because its API key is of another cluster: ${effect}`);
+        }
     }
     return sources;
 }
 function addressesIn({ urls, endpoints }) {
     return [...addressesOf(urls, { isNative: false }), ...addressesOf(endpoints, { isNative: true })];
-}
-function addsTo(earlier, file) {
-    const adds = (has) => has(file) && !earlier.some(has);
-    const names = ["apiKey", "zone", "discovery"];
-    return adds(hasAddresses) || names.some((name) => adds((source) => source[name] !== undefined));
 }
 function namesOtherAuthority(file, earlier) {
     const ours = authorityOf(earlier.find(({ apiKey }) => apiKey !== undefined));
@@ -64,58 +60,83 @@ function variables(env) {
 export function switchOf(name, value) {
     if (value === undefined)
         return undefined;
-    if (/^(true|on|1)$/i.test(String(value)))
+    const text = Array.isArray(value) ? "" : String(value);
+    if (/^(true|yes|on|1)$/i.test(text))
         return true;
-    if (/^(false|off|0)$/i.test(String(value)))
+    if (/^(false|no|off|0)$/i.test(text))
         return false;
     throw new TypeError(`${name} must be true or false`);
 }
-function login(env, log) {
+function login(env) {
+    const named = env["XDG_CONFIG_HOME"] ?? "";
+    if (isAbsolute(named))
+        return { file: join(named, "tenure/client.toml"), home: named };
     try {
-        const named = env["XDG_CONFIG_HOME"] ?? "";
-        const folder = isAbsolute(named) ? named : join(env["HOME"] || homedir(), ".config");
-        return isAbsolute(folder) ? readFile(join(folder, "tenure", "client.toml"), log) : undefined;
+        const home = env["HOME"] || homedir();
+        return isAbsolute(home) ? { file: join(home, ".config/tenure/client.toml"), home } : undefined;
+    }
+    catch {
+        return undefined;
+    }
+}
+function readIfPresent({ file, isNamed, home }, isNeeded, log) {
+    try {
+        return readFile(file, log);
     }
     catch (error) {
-        if (error.code)
+        const { code } = error;
+        const isAbsent = code === "ENOENT" || code === "ENOTDIR";
+        if (!code || (isAbsent && isNamed))
+            throw error;
+        if (isAbsent || !isNeeded)
             return undefined;
-        throw error;
+        if (!home || mayEnter(home))
+            throw error;
+        log.warnOnce(`${file} is skipped, because this process may not enter ${home}: set HOME or XDG_CONFIG_HOME`);
+        return undefined;
     }
 }
-function machineFile(env, log) {
-    const named = bare(env["TENURE_CLIENT_FILE"]);
-    return named || existsSync(MACHINE_FILE) ? readFile(named ?? MACHINE_FILE, log) : undefined;
+function mayEnter(folder) {
+    try {
+        return statSync(`${folder}/.`).isDirectory();
+    }
+    catch {
+        return false;
+    }
 }
 function readFile(file, log) {
-    const table = parseToml(readText(file), file);
-    for (const key of table.keys()) {
-        if (KEYS.includes(key))
-            continue;
-        log.warnOnce(`${file}: the setting ${withoutKeys(key)} is unknown, and ignored: use ${KEYS.join(", ")}`);
+    const source = { file };
+    for (const { path, value, place } of parseToml(readText(file), file)) {
+        const key = path.find((part) => KEYS.includes(part));
+        const name = withoutKeys(path.join("."));
+        if (!key)
+            log.warnOnce(`${file}: the setting ${name} is unknown, and ignored: use ${KEYS.join(", ")}`);
+        else if (path.length > 1 || value === undefined)
+            throw new TypeError(`${place}: ${name} is a table, or in one: write ${key} = … above all tables`);
+        else if (key === "discovery")
+            source.discovery = switchOf(`${place}: discovery`, value);
+        else if (key === "urls" || key === "endpoints")
+            source[key] = addressList(`${place}: ${key}`, value);
+        else
+            source[key === "zone" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
+        if (key === "zone" && !source.zone)
+            log.warnOnce(`${file}: the zone is empty, and ignored: name one, or remove it`);
     }
-    const text = (key) => {
-        const value = table.get(key);
-        if (value === undefined || typeof value === "string")
-            return bare(value);
-        throw new TypeError(`${file}: ${key} must be text in quotes`);
-    };
-    const list = (key) => {
-        const value = table.get(key);
-        const addresses = Array.isArray(value) ? bare(value.join()) : text(key);
-        try {
-            addressesOf(addresses, { isNative: false });
-        }
-        catch (error) {
-            throw new TypeError(`${file}: ${key}: ${error.message}`);
-        }
-        return addresses;
-    };
-    return {
-        file,
-        urls: list("urls"),
-        endpoints: list("endpoints"),
-        apiKey: text("api_key")?.replace(/^@(?!~\/)(.*)/s, (_, path) => `@${resolve(dirname(file), path)}`),
-        zone: text("zone"),
-        discovery: switchOf(`${file}: discovery`, table.get("discovery")),
-    };
+    source.apiKey = source.apiKey?.replace(/^@(?!~\/)(.*)/s, (_, path) => `@${resolve(dirname(file), path)}`);
+    return source;
+}
+function textOf(name, value) {
+    if (typeof value === "string")
+        return bare(value);
+    throw new TypeError(`${name} must be text in quotes`);
+}
+function addressList(name, value) {
+    const texts = (Array.isArray(value) ? value : [value]).map((each) => textOf(name, each) ?? "");
+    try {
+        addressesOf(texts, { isNative: false });
+    }
+    catch (error) {
+        throw new TypeError(`${name}: ${error.message}`);
+    }
+    return bare(texts.join());
 }
