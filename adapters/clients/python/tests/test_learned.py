@@ -333,13 +333,14 @@ class Members(Learning):
 
     def test_without_an_address_only_a_development_server_causes_no_warning(self) -> None:
         for reply, count in ((naming(dev=True), 0), (naming(), 1), (answer(), 1)):
-            with only(), mock.patch("tenure._cluster.servers.log_once") as warn:
+            _steps._logged.clear()
+            with only(), mock.patch.object(_steps.log, "warning") as warn:
                 self.client = tenure.Client(discovery=False)
                 self.script(answer(503, code="not-ready"), reply, answer())
                 self.push()
                 self.push()
             self.assertEqual(warn.call_count, count)
-        self.assertIn("set TENURE_ENDPOINTS", warn.call_args.args[0])
+        self.assertIn("set TENURE_ENDPOINTS", warn.call_args.args[-1])
 
 
 class Reading(unittest.TestCase):

@@ -246,11 +246,9 @@ class AsyncClient(
         """The grant by which an `owner` of this client's user holds a lock."""
         runtime = self._loops.current()
         fence = await runtime.run(owned_fence(self._servers, runtime, name, owner, timeout))
-        return (
-            None
-            if fence is None
-            else AsyncOwnedLock(self._servers, name, owner, fence, self._loops)
-        )
+        if fence is None:
+            return None
+        return AsyncOwnedLock(self._servers, name, owner, fence, self._loops)
 
     def observe(self, name: Name) -> AsyncGenerator[Leader | None, None]:
         """Yields the present leader, and then each change. It may skip a short one."""
@@ -276,14 +274,17 @@ class AsyncClient(
 
         It finishes releases and withdrawals that are under way, for at most 5 s.
         """
-        await self._loops.current().close()
+        await self._loops.current().close(keeps_locks=False)
 
     async def __aenter__(self) -> Self:
         self._loops.current().blocks += 1
         return self
 
     async def __aexit__(self, *exception: object) -> None:
-        await self._loops.current().leave_block()
+        runtime = self._loops.current()
+        runtime.blocks = max(runtime.blocks - 1, 0)
+        if not runtime.blocks:
+            await runtime.close(keeps_locks=True)
 
     @functools.cached_property
     def _loops(self) -> Loops:

@@ -29,7 +29,8 @@ class _Sent:
     url: str
     at: float
     root: str
-    is_for_old_server: bool
+    is_old: bool
+    """Whether it has the form for servers before version 0.4."""
 
 
 class Attempts:
@@ -116,31 +117,22 @@ class Attempts:
             raise
 
     def _at_port(self, server: Server, url: str, index: str) -> Steps[Answer]:
-        attempt = functools.partial(self._in_either_form, server, url, index)
+        attempt = functools.partial(self._counted, server, url, index)
         return with_trust(self._servers.settings, self._spawner, server, url, self.timeout, attempt)
 
-    def _in_either_form(self, server: Server, url: str, index: str) -> Steps[Answer]:
-        """Each attempt begins in the usual form, since the server may have been upgraded."""
-        try:
-            return (yield from self._counted(server, url, index, is_for_old_server=False))
-        except Failed as failure:
-            failure.forget_frames()
-            if failure.kind != "old":
-                raise
-        return (yield from self._counted(server, url, index, is_for_old_server=True))
-
-    def _counted(
-        self, server: Server, url: str, index: str, is_for_old_server: bool
-    ) -> Steps[Answer]:
-        """Counts an attempt as uncertain, unless it fails without an effect."""
+    def _counted(self, server: Server, url: str, index: str, is_old: bool = False) -> Steps[Answer]:
+        """Counts an attempt as uncertain, unless it has no effect. Repeats it for an old server."""
         self._request.uncertain_attempts += 1
         try:
-            return (yield from self._ask(server, url, index, is_for_old_server))
+            return (yield from self._ask(server, url, index, is_old))
         except Failed as failure:
             self._request.uncertain_attempts -= failure.is_unapplied
-            raise
+            if failure.kind != "old":
+                raise
+            failure.forget_frames()
+        return (yield from self._counted(server, url, index, is_old=True))
 
-    def _ask(self, server: Server, url: str, index: str, is_for_old_server: bool) -> Steps[Answer]:
+    def _ask(self, server: Server, url: str, index: str, is_old: bool) -> Steps[Answer]:
         request, at = self._request, now()
         if self._overdue and (answer := (yield from self._late_answer(0))):
             return answer
@@ -151,17 +143,17 @@ class Attempts:
         may_leave = is_retry and not self._has_left_early and not self.learned_server()
         # A thread can neither leave nor read a late answer while it connects, so it keeps time.
         to_connect = max(min(timeout, self.left() / 2), 0.001) if is_retry else timeout
-        end = self._end_of_attempt(at, timeout, is_for_old_server)
+        end = self._end_of_attempt(at, timeout, is_old)
         root = self._servers.root
-        send = self._send(server, url, index, to_connect, is_for_old_server)
-        sent = _Sent((yield send), server, url, at, root, is_for_old_server)
+        exchange = yield self._send(server, url, index, to_connect, is_old)
+        sent = _Sent(exchange, server, url, at, root, is_old)
         try:
             while True:
                 left = end - now()
                 seconds = min(left, _LATE_POLL) if self._overdue or may_leave else left
                 if response := (yield Receive(sent.exchange, seconds)):
                     return self._answer(sent, response)
-                if is_for_old_server and now() < (request.waits_until or -math.inf):
+                if is_old and now() < (request.waits_until or -math.inf):
                     return Answer(202, {}, None, at)  # such a server is silent while a claim waits
                 if self._overdue and (answer := (yield from self._late_answer(0))):
                     return answer
@@ -175,11 +167,11 @@ class Attempts:
             if sent is not self._overdue:
                 sent.exchange.close()
 
-    def _end_of_attempt(self, began: float, timeout: float, is_for_old_server: bool) -> float:
+    def _end_of_attempt(self, began: float, timeout: float, is_old: bool) -> float:
         request = self._request
         end = began + request.poll + timeout
         if request.waits_until is not None:
-            end = began + TIMEOUT_MAX if is_for_old_server else end
+            end = began + TIMEOUT_MAX if is_old else end
             end = min(end, max(began, request.waits_until) + timeout)
         return min(end, request.ends)
 
@@ -227,7 +219,7 @@ class Attempts:
         knows_members = is_in_api and not servers.is_owner(server)
         if knows_members:
             servers.follow_members(server, response)
-        body = decode(request, response, sent.is_for_old_server)
+        body = decode(request, response, sent.is_old)
         # A server that lags may not know a new key, and a configured one may need none.
         if response.status == 401 and (servers.settings.api_key or server.host.group):
             why = f"{body['detail']} ({body['code']})"
@@ -243,16 +235,14 @@ class Attempts:
                 raise Failed(body["detail"], "zone", is_unapplied=True)
         if response.status >= 400:
             raise refusal(body)
-        if sent.is_for_old_server:
+        if sent.is_old:
             request.route.check_answer(body.get("lock"))
         return Answer(response.status, body, response.index, sent.at)
 
-    def _send(
-        self, server: Server, url: str, index: str, timeout: float, is_for_old_server: bool
-    ) -> Send:
+    def _send(self, server: Server, url: str, index: str, timeout: float, is_old: bool) -> Send:
         servers, request = self._servers, self._request
-        target = request.target(servers.root, is_for_old_server)
-        body = request.body(is_for_old_server)
+        target = request.target(servers.root, is_old)
+        body = request.body(is_old)
         self._sent_key = key = key_for(servers.settings, server.host)
         trust = trust_for(servers.settings, server.host, url, key)
         headers = {"Authorization": f"Bearer {key}"} if key else {}

@@ -3,6 +3,7 @@
 This is "Send a request" of docs/RETRIES.md.
 """
 
+import contextlib
 import random
 
 from .._errors import TenureError, Unavailable, refusal
@@ -23,10 +24,8 @@ _NO_SERVER = "no server listens (set `urls` or TENURE_ENDPOINTS, or run `tenure 
 def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
     """Returns a successful answer, or raises the server's refusal or `Unavailable`."""
     attempts = Attempts(servers, request, spawner)
-    try:
+    with contextlib.closing(attempts):
         return (yield from _Rounds(servers, request, spawner, attempts).run())
-    finally:
-        attempts.close()
 
 
 def refresh_members(servers: Servers, spawner: Spawner) -> None:

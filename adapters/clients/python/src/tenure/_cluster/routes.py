@@ -21,21 +21,18 @@ class Route:
 
     def target(self, root: str, parameters: list[str], is_for_old_server: bool) -> str:
         """The path and the query. Servers before version 0.4 take names only in the path."""
-        if is_for_old_server:
-            path = str(self)
-        else:
-            path = self.template.replace("{}", "-")
-            parameters = [*(f"name={name}" for name in self._escaped), *parameters]
-        return f"{root}{path}?{'&'.join(parameters)}" if parameters else root + path
+        path = str(self) if is_for_old_server else self.template.replace("{}", "-")
+        names = [] if is_for_old_server else [f"name={name}" for name in self._escaped]
+        query = "&".join(names + parameters)
+        return f"{root}{path}?{query}" if query else root + path
 
     def check_answer(self, lock: str | None) -> None:
         """Raises `NameChanged` if a name in the path has lost a `/` or a `.` on its way."""
-        if lock and any(
-            lock.count(mark) < name.count(mark) for name in self.names for mark in "/."
-        ):
+        name = "".join(self.names)
+        if lock and any(lock.count(mark) < name.count(mark) for mark in "/."):
             raise NameChanged(
                 "unsupported",
-                f"a proxy has changed the name {self.names[0]} to {lock}: upgrade the servers to "
+                f"a proxy has changed the name {name} to {lock}: upgrade the servers to "
                 "version 0.4, or make the proxy pass paths on unchanged",
             )
 

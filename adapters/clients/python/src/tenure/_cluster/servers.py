@@ -34,7 +34,6 @@ class Servers:
         # The group of the configured servers, the version of its list, and when that was current.
         self.members: LearnedGroup | None = None
         self.members_version, self.members_confirmed = "0", now()
-        self._needs_warning = not settings.has_addresses
         self._is_dev = False
         # The configured server or member that answered last, unless it has failed since.
         self._preferred: Server | None = None
@@ -92,11 +91,7 @@ class Servers:
     def follow_owner(self, server: Server, response: Response, spawner: Spawner) -> None:
         """Takes note of the owner that a response names, if any."""
         if self.settings.has_discovery and (hint := owner_in(response)):
-            known = self.owner
-            if not known or known.group != hint.group:
-                if known:
-                    known.retire()
-                self.owner = known = LearnedGroup(self.settings, hint.group)
+            self.owner = known = self._group_named(hint.group, self.owner)
             if known.is_check_due():
                 known.set_addresses(hint.addresses, server.host, ())
                 known.check_all(spawner)
@@ -106,27 +101,26 @@ class Servers:
         if not (hint := members_in(response)):
             return
         self._is_dev = hint.is_dev
-        self._needs_warning &= not hint.is_dev
         if self.settings.has_discovery:
-            known = self.members
-            if not known or known.group != hint.group:
-                if known:
-                    known.retire()
-                known = LearnedGroup(self.settings, hint.group)
+            known = self._group_named(hint.group, self.members)
             known.set_addresses(hint.addresses, server.host, self.hosts)
             self.members = known
         self.members_version = hint.version
 
+    def _group_named(self, group: str, known: LearnedGroup | None) -> LearnedGroup:
+        if known and known.group != group:
+            known.retire()
+        return known if known and known.group == group else LearnedGroup(self.settings, group)
+
     def note_members_confirmed(self) -> None:
         """Takes note of an answer that would have named other members, or a development server."""
         self.members_confirmed = now()
-        if self._needs_warning:
-            self._needs_warning = False
+        if not self.settings.has_addresses and not self._is_dev:
             log_once(_NO_CLUSTER)
 
     def note_unknown_zone(self) -> None:
         """Uses the default zone at a development server that the zone's file is not about."""
-        if self._is_dev and (file := self.settings.unrelated_file_of_zone):
+        if self._is_dev and (file := self.settings.foreign_zone_file):
             self.root = "/v1"
             log_once(
                 f"the development server lacks the zone {file.zone} of {file.path}, so this client "

@@ -27,6 +27,12 @@ from .._time import now
 from .._transport.sessions import Sessions
 from .timer import Timer
 
+_STILL_RENEWED = (
+    "a lock outlives the `async with` of its client, and is still renewed: release or detach it "
+    "in the block, or end its renewals with `await client.close()`"
+)
+_NOT_RENEWED = "the client is closed, so its locks end with their ttl: release or detach them first"
+
 
 class _Signal:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
@@ -170,40 +176,20 @@ class Loop:
         if self._timer.next_tick < math.inf:
             self._tick_in(self._timer.next_tick - now())
 
-    async def leave_block(self) -> None:
-        """The last block closes the client, unless that would end a lock under running work."""
-        self.blocks = max(self.blocks - 1, 0)
-        if self.blocks:
-            return
-        await self._end_waits()
-        if not self._timer.renewed():
-            await self._disconnect()
-            return
-        log_once(
-            "a lock outlives the `async with` of its client, and is still renewed: release or "
-            "detach it in the block, or end its renewals with `await client.close()`",
-            ", ".join(self._timer.renewed()),
-        )
-        await self._wait_for_cleanups()
+    async def close(self, keeps_locks: bool) -> None:
+        """Ends the waits and renewals, gives the cleanups a moment, and closes the connections.
 
-    async def close(self) -> None:
-        """Ends the waits and renewals, gives the cleanups a moment, and closes the connections."""
-        await self._end_waits()
-        if names := self._timer.renewed():
-            log_once(
-                "the client is closed, so its locks end with their ttl: release or detach them "
-                "first, or keep the client open while their work runs",
-                ", ".join(names),
-            )
-        await self._disconnect()
-
-    async def _end_waits(self) -> None:
+        With `keeps_locks`, renewals and connections stay if a lock's work may still run.
+        """
         self.closing.set_result(None)
         self.closing = self.loop.create_future()
         if self._waits:
             await asyncio.wait(self._waits, timeout=CLOSE_WAIT)
-
-    async def _disconnect(self) -> None:
+        if names := self._timer.renewed():
+            log_once(_STILL_RENEWED if keeps_locks else _NOT_RENEWED, ", ".join(names))
+            if keeps_locks:
+                await self._wait_for_cleanups()
+                return
         self._timer.let_expire()
         await self._finish_jobs()
         opener, self._opener = self._opener, None

@@ -13,17 +13,15 @@ from .text import bare, read_file, variable
 
 MACHINE_FILE = Path("/etc/tenure/client.toml")
 _KEYS = ("endpoints", "urls", "api_key", "zone", "discovery")
-_SWITCHES = {
-    **dict.fromkeys(("true", "yes", "on", "1"), True),
-    **dict.fromkeys(("false", "no", "off", "0"), False),
-}
+_ON = ("true", "yes", "on", "1")
+_OFF = ("false", "no", "off", "0")
 
 
 def switch(name: str, text: str | None) -> bool | None:
     """Reads the setting `name`, which is on or off."""
-    if text and text.lower() not in _SWITCHES:
+    if text and text.lower() not in _ON + _OFF:
         raise ValueError(f"{name} must be true or false")
-    return _SWITCHES[text.lower()] if text else None
+    return text.lower() in _ON if text else None
 
 
 class SettingsFile:
@@ -37,8 +35,9 @@ class SettingsFile:
                 _refuse_settings_in(key, value)
             lists = (self._list("urls", is_native=False), self._list("endpoints", is_native=True))
             self._lists = [each for each in lists if each]
+            self.addresses = self._lists[0] if self._lists else None
             self.listed(needs_tls=False)
-            self._api_key, self.zone = self._text("api_key"), self._text("zone")
+            self.api_key, self.zone = self._text("api_key"), self._text("zone")
             self.discovery = switch("`discovery`", bare(str(self._table.get("discovery", ""))))
         except ValueError as error:
             raise ValueError(_without_secrets(f"correct {path}: {error}")) from None
@@ -62,11 +61,6 @@ class SettingsFile:
             raise ValueError(f'`{key}` must be a list of addresses, such as ["HOST:PORT"]')
         return AddressList(texts, is_native) if any(map(bare, texts)) else None
 
-    @property
-    def addresses(self) -> AddressList | None:
-        """The addresses for an HTTP client."""
-        return self._lists[0] if self._lists else None
-
     def listed(self, needs_tls: bool) -> list[Address]:
         """All of `urls` and `endpoints`."""
         return [address for each in self._lists for address in each.parse(needs_tls)]
@@ -75,15 +69,10 @@ class SettingsFile:
         """Whether it names this server, with either port."""
         return any(map(address.is_same_server, self.listed(needs_tls=False)))
 
-    @property
-    def has_api_key(self) -> bool:
-        """Whether `read_api_key` has something to read."""
-        return self._api_key is not None
-
     def read_api_key(self) -> ApiKey:
         """The key, or that in the file which it names."""
         try:
-            return ApiKey(self._api_key or "", self.path.absolute().parent)
+            return ApiKey(self.api_key or "", self.path.absolute().parent)
         except (OSError, ValueError) as error:
             raise ValueError(_without_secrets(f"correct {self.path}: `api_key`: {error}")) from None
 
@@ -110,7 +99,7 @@ def settings_files(is_needed: Callable[[], bool]) -> Iterator[SettingsFile]:
         base = os.path.expanduser("~")
         login = Path(base, ".config/tenure/client.toml")
     if login.is_absolute() and _may_enter(base):
-        yield from _if_present(login, is_needed)
+        yield from _if_present(login, is_needed, is_named=False)
     elif login.is_absolute() and is_needed():
         log_once(
             f"this account may not enter {base}, so a zone or an address in {login} is ignored: "
@@ -118,7 +107,7 @@ def settings_files(is_needed: Callable[[], bool]) -> Iterator[SettingsFile]:
         )
     named = variable("TENURE_CLIENT_FILE")
     path = Path(os.path.expanduser(named)) if named else MACHINE_FILE
-    yield from _if_present(path, is_needed, is_named=bool(named))
+    yield from _if_present(path, is_needed, bool(named))
 
 
 def _may_enter(folder: str) -> bool:
@@ -130,15 +119,14 @@ def _may_enter(folder: str) -> bool:
 
 
 def _if_present(
-    path: Path, is_needed: Callable[[], bool], is_named: bool = False
+    path: Path, is_needed: Callable[[], bool], is_named: bool
 ) -> Iterator[SettingsFile]:
     try:
         data = read_file(path)
     except (FileNotFoundError, NotADirectoryError):
         if is_named:
-            raise ValueError(
-                f"cannot read {path}, which TENURE_CLIENT_FILE names: create it, or name /dev/null"
-            ) from None
+            cure = "create it, or unset the variable"
+            raise ValueError(f"TENURE_CLIENT_FILE names the missing {path}: {cure}") from None
     except OSError as error:
         if is_needed():
             raise ValueError(

@@ -32,28 +32,23 @@ class Settings:
             discovery = switch("TENURE_DISCOVERY", variable("TENURE_DISCOVERY"))
         self._discovery = discovery
         self._file_of_key: SettingsFile | None = None
-        self._file_of_zone: SettingsFile | None = None
+        # The file that gave the zone, if all addresses are on loopback and it lists none of them.
+        self.foreign_zone_file: SettingsFile | None = None
         for file in settings_files(lambda: not self._addresses or not self.zone):
             self._complete_from(file)
+        self.has_addresses = self._addresses is not None
+        self.has_discovery = self._discovery is not False
         ca = ca or variable("TENURE_CA")
         self._needs_tls = bool(ca or (self.api_key and self.api_key.needs_tls()))
         self.addresses = (self._addresses or _DEV_SERVERS).parse(self._needs_tls)
         for address in self.addresses:
+            if self.foreign_zone_file and not _is_foreign(self.foreign_zone_file, address):
+                self.foreign_zone_file = None
             if ca and not split(address.url).is_tls:
                 raise ValueError(f"{address.url!r} has no TLS, but a `ca` is given: write https://")
         self.ca = Ca(ca) if ca else None
         if not ca and any(split(address.url).is_tls for address in self.addresses):
             tls_context(Trust())  # reading the system's authorities must not use up an attempt
-
-    @property
-    def has_addresses(self) -> bool:
-        """Whether any source names a cluster."""
-        return self._addresses is not None
-
-    @property
-    def has_discovery(self) -> bool:
-        """Whether the client may use the servers that answers name."""
-        return self._discovery is not False
 
     def is_meant_for_key(self, address: Address) -> bool:
         """False if the API key is from a file that does not list this address with its scheme."""
@@ -64,18 +59,12 @@ class Settings:
             for listed in self._file_of_key.listed(self._needs_tls)
         )
 
-    @property
-    def unrelated_file_of_zone(self) -> SettingsFile | None:
-        """The file that gave the zone, if all addresses are on loopback and it lists none."""
-        file = self._file_of_zone
-        return file if file and all(_is_foreign(file, each) for each in self.addresses) else None
-
     def _given(self) -> list[Address]:
         return self._addresses.parse(needs_tls=False) if self._addresses else []
 
     def _is_about_another_cluster(self, file: SettingsFile) -> bool:
         """During a key rotation, the keys of one cluster name two authorities."""
-        if not self.api_key or not file.has_api_key or any(map(file.lists, self._given())):
+        if not self.api_key or not file.api_key or any(map(file.lists, self._given())):
             return False
         try:
             theirs = file.read_api_key().current()
@@ -94,13 +83,13 @@ class Settings:
             return
         if file.zone and not self.zone:
             self.zone = file.zone
-            self._file_of_zone = file
+            self.foreign_zone_file = file
         if any(_is_foreign(file, each) for each in self._given()):
             return  # a test's own server must not get the API key
         self._addresses = self._addresses or file.addresses
         if self._discovery is None:
             self._discovery = file.discovery
-        if file.has_api_key and not self.api_key:
+        if file.api_key and not self.api_key:
             self.api_key, self._file_of_key = file.read_api_key(), file
 
 
