@@ -84,7 +84,11 @@ impl TimeReader {
         if let Some(span) = read_unix_time(text)? {
             return Ok(TypedTime::Unit(span));
         }
-        match CivilText::parse(text) {
+        // Java writes the name of the zone after the offset (RFC 9557).
+        let named = text.strip_suffix(']').and_then(|it| it.split_once('['));
+        let with_offset = named.and_then(|(time, _)| CivilText::parse(time).ok());
+        let with_offset = with_offset.filter(|it| it.offset().is_some());
+        match with_offset.map_or_else(|| CivilText::parse(text), Ok) {
             Ok(civil) => self.resolve(&civil, start),
             // The rarer forms of ISO 8601, such as 20261225T130300Z, or an offset that no place has.
             Err(error) => match text.parse::<Timestamp>() {

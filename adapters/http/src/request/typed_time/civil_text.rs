@@ -48,6 +48,13 @@ pub(super) struct CivilText {
     abbreviation: Option<String>,
 }
 
+/// A part of a text.
+struct Word {
+    text: String,
+    /// Whether it is attached to a time of day that does not follow `T`.
+    may_end_range: bool,
+}
+
 /// A time of day, with the length of its last unit.
 #[derive(Clone, Copy, Debug)]
 struct Clock {
@@ -60,10 +67,19 @@ impl CivilText {
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let mut found = Self::default();
         let words = split_words(text);
-        let mut words = words.iter().map(String::as_str);
-        while let Some(word) = words.next() {
+        let mut words = words.iter();
+        while let Some(Word {
+            text: word,
+            may_end_range,
+        }) = words.next()
+        {
             if word == "-" && found.clock.is_some() {
-                set_once(&mut found.until, words.next().and_then(Clock::parse)).ok_or(EXPECTED)?;
+                let end = words.next().and_then(|it| Clock::parse(&it.text));
+                set_once(&mut found.until, end).ok_or(EXPECTED)?;
+            } else if word.starts_with(['+', '-']) {
+                found
+                    .add_offset_or_range_end(word, *may_end_range)
+                    .ok_or(EXPECTED)?;
             } else if is_ambiguous_date(word) {
                 return Err(format!(
                     "{word} may begin with the day or the month: write the date as 2026-12-25"
@@ -93,7 +109,6 @@ impl CivilText {
             _ if find_name(&WEEKDAYS, word).is_some() => {
                 set_once(&mut self.weekday, find_name(&WEEKDAYS, word))
             }
-            _ if word.starts_with(['+', '-']) => self.add_offset_or_range_end(word),
             _ if word.contains(':') || word.ends_with("am") || word.ends_with("pm") => {
                 set_once(&mut self.clock, Clock::parse(word))
             }
@@ -106,14 +121,17 @@ impl CivilText {
     }
 
     /// `08:03-05:00` has an offset, and `13:50-14:10` is a range. If it may be both, a date makes it an
-    /// offset, as in RFC 3339.
-    fn add_offset_or_range_end(&mut self, word: &str) -> Option<()> {
+    /// offset, as in RFC 3339. In any other form, a valid offset is one.
+    fn add_offset_or_range_end(&mut self, word: &str, may_end_range: bool) -> Option<()> {
         let start = self.clock?;
         let end = word
             .strip_prefix('-')
             .and_then(Clock::parse)
             .filter(|end| end.time > start.time);
-        let offset = parse_offset(word).filter(|_| end.is_none() || self.day.is_some());
+        let offset = match may_end_range {
+            true => parse_offset(word).filter(|_| end.is_none() || self.day.is_some()),
+            false => parse_any_offset(word),
+        };
         match offset {
             // JavaScript writes `GMT+0100`, and Go writes `+03 +03`.
             Some(offset)
@@ -268,7 +286,7 @@ impl Clock {
 }
 
 /// The words in lower case, with a date, a time of day, `z` and an offset apart, and `pm` at its time.
-fn split_words(text: &str) -> Vec<String> {
+fn split_words(text: &str) -> Vec<Word> {
     let text = text
         .to_lowercase()
         .replace(['–', '—'], " - ")
@@ -284,19 +302,21 @@ fn split_words(text: &str) -> Vec<String> {
         .next()
         .unwrap_or_default()
         .trim_matches(['[', ']']);
-    let mut words: Vec<String> = Vec::new();
+    let mut words: Vec<Word> = Vec::new();
     for word in text.split_whitespace() {
         // Python's logs have a comma before the milliseconds.
         let word = word.trim_end_matches(',').replace(',', ".");
-        match words.last_mut() {
-            Some(last) if word == "am" || word == "pm" => last.push_str(&word),
-            _ => words.extend(
-                split_word(&word)
-                    .into_iter()
-                    .filter(|it| !it.is_empty())
-                    .map(str::to_owned),
-            ),
+        if let Some(last) = words.last_mut().filter(|_| word == "am" || word == "pm") {
+            last.text.push_str(&word);
+            continue;
         }
+        let parts = split_word(&word);
+        let begins_with_clock = parts[0].is_empty();
+        let parts = parts.into_iter().filter(|it| !it.is_empty());
+        words.extend(parts.map(|text| Word {
+            text: text.to_owned(),
+            may_end_range: begins_with_clock,
+        }));
     }
     words
 }
@@ -321,8 +341,17 @@ fn split_word(word: &str) -> [&str; 3] {
     [date, clock, zone]
 }
 
-/// Reads `+01:00`, `-0500` and PostgreSQL's `+01`.
+/// Like [`parse_any_offset`], for the offsets that places have. `23:30-00:30` has none: west of
+/// Greenwich, only three time zones have half hours.
 pub(super) fn parse_offset(word: &str) -> Option<Offset> {
+    let offset = parse_any_offset(word)?;
+    let minutes = offset.seconds() / 60;
+    let exists = minutes >= 0 || minutes % 60 == 0 || [-150, -210, -570].contains(&minutes);
+    exists.then_some(offset)
+}
+
+/// Reads `+01:00`, `-0500` and PostgreSQL's `+01`.
+fn parse_any_offset(word: &str) -> Option<Offset> {
     let (sign, digits) = word.split_at_checked(1)?;
     let digits = digits.replacen(':', "", 1);
     let (hours, minutes) = digits
@@ -333,8 +362,7 @@ pub(super) fn parse_offset(word: &str) -> Option<Offset> {
     let size = 60 * parse_digits::<i32>(hours)? + minutes;
     let total = match sign {
         "+" => size,
-        // In `23:30-00:30` it is no offset: west of Greenwich, only these places have half hours.
-        "-" if minutes == 0 || ["0230", "0330", "0930"].contains(&digits.as_str()) => -size,
+        "-" => -size,
         _ => return None,
     };
     Offset::from_seconds(60 * total)
