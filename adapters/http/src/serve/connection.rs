@@ -11,6 +11,7 @@ use crate::transport::hold_until_sent::guarded_body;
 use crate::transport::holder_pings::ping_holders;
 use crate::transport::idle_timeout::OpenRequests;
 use crate::transport::list_request_limit::ListConcurrencyLimit;
+use crate::transport::unread_body::UnreadBody;
 use crate::transport::unsent_answers::{CountedBody, UnsentAnswers};
 use crate::transport::unstarted_requests::UnstartedRequests;
 use crate::transport::upstream::{STREAMS_MAX, Upstreams};
@@ -127,8 +128,16 @@ impl Connection {
         let failed = is_http2.then(|| Arc::clone(&self.failed));
         async move {
             drop(unstarted);
+            let mut unread = None;
+            let request = request.map(|body| match is_http2 && !body.is_end_stream() {
+                true => UnreadBody::watch(body, &mut unread),
+                false => Body::new(body),
+            });
             // Boxed, since the task of an HTTP/2 stream would keep this room until its body ends.
-            let mut answer = Box::pin(router.serve(request.map(Body::new), source)).await;
+            let mut answer = Box::pin(router.serve(request, source)).await;
+            if let Some(unread) = unread {
+                unread.discard();
+            }
             // A balancer chooses another server only for a new connection.
             if CANNOT_SERVE.contains(&answer.status()) {
                 match failed {

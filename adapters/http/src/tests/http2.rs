@@ -132,6 +132,46 @@ fn a_caller_that_hangs_up_in_the_middle_of_a_frame_leaves_the_queue() {
     });
 }
 
+/// The body follows the refusal. The answer to a later request shows that no reset is on its way.
+#[test]
+fn a_refusal_does_not_reset_a_stream_whose_body_is_late() {
+    const RST_STREAM: u8 = 3;
+    test(async {
+        let world = World::real().await;
+        let mut stream = Stream::connect(serve_at_free_port(&world).await)
+            .await
+            .expect("it listens");
+        let post = [&[0x83, 0x86, 0x04, 7], b"/v1/not".as_slice()].concat();
+        let first = [
+            PREFACE.to_vec(),
+            frame(4, 0, 0, &[]),
+            frame(1, 0b100, 1, &post),
+        ];
+        let second = [frame(0, 1, 1, b"holder=x"), frame(1, 0b101, 3, &post)];
+        let mut received = BytesMut::new();
+        for (id, frames) in [(1, first.concat()), (3, second.concat())] {
+            stream
+                .write_all(&mut BytesMut::from(&*frames))
+                .await
+                .expect("it is connected");
+            loop {
+                let length = received
+                    .get(1..3)
+                    .map_or(0, |it| usize::from(it[0]) << 8 | usize::from(it[1]));
+                if received.len() < 9 + length {
+                    stream.read(&mut received).await.expect("it is connected");
+                    continue;
+                }
+                let got = received.split_to(9 + length);
+                assert_ne!(got[3], RST_STREAM);
+                if got[3..9] == [0, 1, 0, 0, 0, id] {
+                    break; // the last part of the answer
+                }
+            }
+        }
+    });
+}
+
 #[test]
 fn a_lock_lives_by_its_stream() {
     test(async {
