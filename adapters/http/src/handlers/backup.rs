@@ -43,6 +43,10 @@ pub(crate) async fn confirm_backup(context: Context, _: Box<()>) -> HandlerResul
             .query_node(ClientRequest::Read(Query::Snapshot))
             .await?;
     }
+    if context.is_dry_run() {
+        let detail = "a confirmation is no command of the log, and has no dry run";
+        return Err(Problem::bad_value("explain", detail));
+    }
     let time = context.state().last_backup.record().await;
     Ok(json_ok_without_slot(&ConfirmedBody::of(time)))
 }

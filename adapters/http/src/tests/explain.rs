@@ -93,6 +93,9 @@ fn an_explanation_is_refused_as_the_request_is() {
         // A leader transfer is no command of the log.
         let got = world.post("/v1/cluster:transfer-leader?explain=true").await;
         got.assert_problem(400, "invalid", None);
+        let got = world.post("/v1/snapshot:confirm?explain=true").await;
+        got.assert_problem(400, "bad-value", Some("explain"));
+        assert!(world.get("/v1/server").await.json()["last_backup_ms"].is_null());
         // A wrong proof is an error here, too.
         let wrong = format!("lock-token: 1{token}");
         let address = "/v1/locks/a?explain=true";
