@@ -103,6 +103,25 @@ fn the_command_in_a_refusal_allows_the_request() {
 }
 
 #[test]
+fn a_drained_server_does_not_tell_which_zones_exist() {
+    let cluster = Cluster::start(3);
+    let key = cluster.api_key(&["user", "add", "ci", "--allow", "lock deploy/*"]);
+    cluster.change(&["zone", "hidden", "locks=10"]);
+    cluster.change(&["member", "drain", "1"]);
+    let get = |path: &str| {
+        let url = format!("https://127.0.0.1:{}{path}", cluster.port);
+        let mut curl = Command::new("curl");
+        curl.args(["-sk", "--noproxy", "*", "--oauth2-bearer", &key, &url]);
+        output_text(&curl.output().expect("it runs"))
+    };
+    wait_until("server 1 is drained", || get("/readyz").contains("drain"));
+    let ask = |zone: &str| get(&format!("/v1/zones/{zone}/locks/a")).replace(zone, "ZONE");
+    let hidden = ask("hidden");
+    assert!(hidden.contains("forbidden"), "{hidden}");
+    assert_eq!(ask("absent"), hidden);
+}
+
+#[test]
 fn a_worker_can_renew_with_the_right_that_its_refusal_names() {
     let cluster = Cluster::start(1);
     let admin = cluster.api_key(&["user", "add", "ann", "--admin"]);

@@ -6,7 +6,7 @@ use crate::response::problem::Problem;
 use std::sync::Arc;
 use tenure_core::config::Principal;
 use tenure_core::node::input::ClientRequest;
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, NotReady, Reply};
 use tenure_core::protocol::command::RetryIdentity;
 
 impl Context {
@@ -28,6 +28,8 @@ impl Context {
             Reply::Failed(Failure::NoSuchZone) if self.principal() == Principal::Local => {
                 Err(Problem::unknown_zone(name))
             }
+            // The node checks permissions first, so an error here would tell that no such zone exists.
+            Reply::Failed(Failure::NotReady(NotReady::Drained { .. })) => Ok(()),
             Reply::Failed(failure) => Err(Problem::from_failure(&failure)),
             // What a user may learn depends on its request.
             _ => Ok(()),
