@@ -19,6 +19,7 @@ use crate::state::event_cache::EventPageCache;
 use crate::state::last_backup::LastBackup;
 use crate::state::node_gateway::{Call, Gateway, NoAnswer};
 use crate::state::node_watchdog::LivenessProbe;
+use crate::state::open_waits::OpenWaits;
 use crate::state::server_status_cache::StatusCache;
 use crate::state::token_derived_keys::SharedKeyring;
 use crate::transport::connection_info::Source;
@@ -94,6 +95,7 @@ pub(crate) struct AppState {
     pub(crate) event_cache: EventPageCache,
     pub(crate) answer_limit: ResponseMemoryLimit,
     pub(crate) round_robin: RoundRobin,
+    pub(crate) open_waits: OpenWaits,
     /// [`WAIT_MARGIN`], or a shorter time in tests.
     pub(crate) wait_margin: Duration,
     pub(crate) liveness: LivenessProbe,
@@ -453,7 +455,7 @@ impl Context {
         &self,
         client: RetryIdentity,
         operation: ClientRequest,
-    ) -> Result<Call<'_>, Problem> {
+    ) -> Result<Call, Problem> {
         let operation = match self.is_dry_run {
             true => dry_run::to_dry_run(operation),
             false => operation,
@@ -503,9 +505,7 @@ pub(crate) type AnswerWithToken = (Answer, Option<HolderPayload>, Slot);
 type AnswerWithSecret = (Answer, Option<Token>, Option<Box<ItemView>>, Slot);
 
 /// The next answer of the log, with the token if it is a grant.
-pub(crate) async fn next_answer_with_token(
-    call: &mut Call<'_>,
-) -> Result<AnswerWithToken, Problem> {
+pub(crate) async fn next_answer_with_token(call: &mut Call) -> Result<AnswerWithToken, Problem> {
     let (answer, token, item, slot) = next_answer_with_secret(call).await?;
     let text = match (&answer, token) {
         (Answer::Granted(grant), Some(token)) => Some(TokenText {
@@ -519,9 +519,7 @@ pub(crate) async fn next_answer_with_token(
 }
 
 /// The next answer of the log, with the secret and the item that belong to it.
-pub(crate) async fn next_answer_with_secret(
-    call: &mut Call<'_>,
-) -> Result<AnswerWithSecret, Problem> {
+pub(crate) async fn next_answer_with_secret(call: &mut Call) -> Result<AnswerWithSecret, Problem> {
     match call.next_reply().await {
         Ok(Reply::Decided {
             answer,

@@ -13,6 +13,7 @@ use crate::state::event_cache::EventPageCache;
 use crate::state::last_backup::LastBackup;
 use crate::state::node_gateway::Gateway;
 use crate::state::node_watchdog::{HANGS_AFTER, LivenessProbe};
+use crate::state::open_waits::OpenWaits;
 use crate::state::server_status_cache::StatusCache;
 use crate::state::token_derived_keys::SharedKeyring;
 use crate::transport::body::Body;
@@ -153,6 +154,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         event_cache: EventPageCache::default(),
         answer_limit: ResponseMemoryLimit::default(),
         round_robin: RoundRobin::default(),
+        open_waits: OpenWaits::default(),
         wait_margin: WAIT_MARGIN,
         liveness: LivenessProbe::new(HANGS_AFTER),
         connections_max: limit.max_connections(),

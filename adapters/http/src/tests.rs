@@ -1,6 +1,7 @@
 //! Tests of the routes with a real node on a host, whose log is in memory.
 
 mod admission;
+mod ask_again;
 mod bounds;
 mod claims;
 mod concurrent_lists;
@@ -24,6 +25,7 @@ mod locks;
 mod manual;
 mod members;
 mod metrics;
+mod names_in_query;
 mod openapi;
 mod operators;
 mod proxies;

@@ -27,6 +27,7 @@ A lock service. `POST` takes a lock, `PATCH` renews it, `DELETE` releases it, `G
 * Send parameters in the body, as JSON or as a form, or in the query, each of them once.
 * Durations are `60s`, `250ms`, `5m`, `2h`, `7d`, or milliseconds.
 * `/v1/locks`, `/v1/tickets`, `/v1/events`, `/v1/sessions`, `/v1/limits` and `/v1/queues` belong to the zone `default`. Other zones have the same paths below their names: `/v1/zones/batch/locks/deploy%2Fprod`.
+* A proxy may rewrite a name in a path. Write `-` in its place, and send the name in the query: `/v1/locks/-?name=a%2F%2Fb`.
 * With `explain=true` in its query, a request changes nothing, and the answer says what it `would` do.
 * Users send an API key: `Authorization: Bearer tnr_…`. Servers on loopback also accept requests without one. A service that acts on behalf of a user of its own adds `On-Behalf-Of: alice`.
 * `Lock-Index` in an answer is the position in the log to which it refers. Reads are linearizable at every server, except with `stale`.";

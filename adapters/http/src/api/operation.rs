@@ -139,10 +139,14 @@ impl ApiOperation {
             return Ok(Bytes::new());
         }
         // The client relies on its condition, so one without effect is refused.
-        let has = |condition| context.headers().contains_key(condition);
-        let is_ignored = has(IF_MATCH) && !self.headers.contains(&"If-Match");
+        let is_ignored =
+            context.headers().contains_key(IF_MATCH) && !self.headers.contains(&"If-Match");
         reject_field_if(is_ignored, "If-Match", "this request supports no condition")?;
-        let is_ignored = has(IF_NONE_MATCH) && self.method != "GET";
+        // A claim never replaces a grant, which is what programs for version 0.2.0 mean by `*`.
+        let is_claim = self.fields.contains(&"ask_again");
+        let is_met = |condition| is_claim && condition == "*";
+        let mut conditions = context.headers().get_all(IF_NONE_MATCH).iter();
+        let is_ignored = self.method != "GET" && !conditions.all(is_met);
         reject_field_if(
             is_ignored,
             "If-None-Match",

@@ -14,7 +14,7 @@ use crate::handlers::groups::lagging_group_warnings;
 use crate::handlers::health::healthy_response;
 use crate::request::authentication::require_authentication;
 use crate::request::head::{RequestHead, check_size_and_path};
-use crate::request::path::{is_zone_scoped, resolve_zone_prefix};
+use crate::request::path::{is_zone_scoped, move_names_to_path, resolve_zone_prefix};
 use crate::request::trace_id::TracedRequest;
 use crate::response::json_document::response_with_headers;
 use crate::response::member_list::{add_member_list, changed_member_list};
@@ -194,6 +194,7 @@ impl Router {
             Self::Ready(state) => {
                 csrf::reject_cross_site(state, &head)?;
                 check_group_header(&head.parts.headers, &state.config)?;
+                move_names_to_path(&mut head.parts.uri)?;
                 let uri = head.parts.uri.clone();
                 resolve_zone_prefix(&state.config, &mut head)?;
                 require_authentication(&head)?;

@@ -5,6 +5,7 @@ use crate::context::retry_identity::require_sequence_number;
 use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::acquire::connection_lock::Heartbeat;
 use crate::handlers::acquire::lock_claim_params::build_lock_set;
+use crate::handlers::acquire::wait::WaitOptions;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
 use crate::handlers::lock_bodies::{self, ConvertedBody, LocksBody, ReleasedBody, RenewedBody};
@@ -14,6 +15,7 @@ use crate::request::params::{
 };
 use crate::response::json_document::{add_header_if_stale, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use crate::state::open_waits::ClaimContent;
 use bytes::Bytes;
 use owner::OwnedGrant;
 use tenure_core::base::value_parsers::ParsedDuration;
@@ -75,14 +77,13 @@ pub(crate) async fn acquire_lock_set(
         reject_field_if(key.is_some(), "public_key", detail)?;
         require_sequence_number(client)?;
     }
-    let (is_retryable, is_async) = (
-        client != RetryIdentity::None,
-        claim.r#async.unwrap_or_default(),
-    );
+    let is_retryable = client != RetryIdentity::None;
+    let is_async = claim.r#async.unwrap_or_default();
     if is_async && !is_retryable {
         let detail = "`async` needs a key: the same request with it gets the final answer";
         return Err(Problem::missing_field("Idempotency-Key", detail));
     }
+    let ask_again = claim.ask_again_interval(client)?;
     let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
     let heartbeat = Heartbeat::choose(claim.deadlines, is_connected)?;
     let limited = claim.limits.clone();
@@ -104,13 +105,22 @@ pub(crate) async fn acquire_lock_set(
         .await;
     }
     let waits = acquire.wait_ms > 0 && !is_async;
-    let timeout = waits.then(|| context.wait_timeout(acquire.wait_ms, &acquire.parts));
+    let options = WaitOptions {
+        client,
+        timeout: waits.then(|| context.wait_timeout(acquire.wait_ms, &acquire.parts)),
+        ask_again,
+        // Only the node checks a signature, so it must see each attempt that has one.
+        content: (waits && ask_again.is_some() && key.is_none())
+            .then(|| ClaimContent::new(context.effective_identity(), &acquire)),
+        warnings,
+    };
+    if let Some(waiting) = context.resume_wait(&options) {
+        return context.await_ticket(waiting, options).await;
+    }
     let mut call = context.start_node_call(client, ClientRequest::Acquire(acquire))?;
     call.key = key;
     let first = context.await_first_answer(&mut call).await?;
-    context
-        .await_claim(call, first, timeout, is_retryable, warnings)
-        .await
+    context.await_claim(call, first, options).await
 }
 
 pub(crate) async fn renew_or_convert(
@@ -211,10 +221,8 @@ async fn convert(context: Context, locks: LockSet, fields: Box<RenewParams>) -> 
         }
         first => {
             let timeout = (wait_ms > 0).then(|| context.wait_timeout(wait_ms, &locks));
-            let is_retryable = client != RetryIdentity::None;
-            context
-                .await_claim(call, first, timeout, is_retryable, Vec::new())
-                .await
+            let options = WaitOptions::new(client, timeout);
+            context.await_claim(call, first, options).await
         }
     }
 }
@@ -227,10 +235,8 @@ async fn adopt(context: Context, fields: Box<RenewParams>) -> HandlerResult {
     let mut call = context.start_node_call(client, ClientRequest::Adopt { proof })?;
     call.key = fields.token.and_then(|token| token.key);
     let answer = context.await_first_answer(&mut call).await?;
-    let is_retryable = client != RetryIdentity::None;
-    context
-        .await_claim(call, answer, None, is_retryable, Vec::new())
-        .await
+    let options = WaitOptions::new(client, None);
+    context.await_claim(call, answer, options).await
 }
 
 pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) -> HandlerResult {

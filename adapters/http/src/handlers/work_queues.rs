@@ -30,7 +30,7 @@ requests! {
     PushParams { channel, data, data_hex, replace, delay, item_priority, attempts, retry }
     TakeParams {
         row_selector, order, tolerates, holder, ttl, expires, wait, r#async, public_key, signature, session, seq,
-        done_through, deadlines
+        done_through, deadlines, ask_again
     }
     /// The end of an attempt.
     ReportParams { token, signature, session, seq, done_through }
@@ -146,6 +146,7 @@ pub(crate) async fn take_item(context: Context, fields: Box<TakeParams>) -> Hand
         expires: fields.expires,
         wait: fields.wait,
         r#async: fields.r#async,
+        ask_again: fields.ask_again,
         public_key: fields.public_key,
         signature: fields.signature,
         session: fields.session,

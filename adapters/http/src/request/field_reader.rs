@@ -229,7 +229,7 @@ fn for_each_form_pair(
 }
 
 /// Like [`unescape`], for a form, which encodes a space as `+`.
-fn unescape_form(part: &[u8]) -> Result<Cow<'_, str>, &'static str> {
+pub(super) fn unescape_form(part: &[u8]) -> Result<Cow<'_, str>, &'static str> {
     if !part.contains(&b'+') {
         return unescape(part);
     }

@@ -1,10 +1,14 @@
-//! The addresses of requests: their escapes, and the zones in them.
+//! The addresses of requests: their escapes, and the names and zones in them.
 
-use crate::request::field_reader::unescape;
+use crate::client::percent_encode;
+use crate::request::field_reader::{unescape, unescape_form};
 use crate::request::head::{RequestHead, RequestZone};
 use crate::response::problem::Problem;
+use http::Uri;
 use std::borrow::Cow;
 use tenure_host::PublishedConfig;
+
+const NAME_PARAMETER: &str = "name=";
 
 /// A part of an address, without its escapes.
 pub(crate) fn percent_decode(part: &str) -> Result<String, Problem> {
@@ -33,6 +37,54 @@ pub(crate) fn is_zone_scoped(path: &str) -> bool {
     })
 }
 
+/// Turns `/v1/locks/-?name=a//b` into `/v1/locks/a%2F%2Fb`. Each `name` replaces the next segment `-`.
+///
+/// Proxies rewrite paths, but not queries. Handlers and other groups see only the result, so the form
+/// works for every route, also if the owner of the zone has an earlier version.
+pub(crate) fn move_names_to_path(uri: &mut Uri) -> Result<(), Problem> {
+    let Some(query) = uri.query().filter(|_| uri.path().contains("/-")) else {
+        return Ok(());
+    };
+    let mut parameters = Vec::from_iter(query.split('&'));
+    let mut names = parameters.extract_if(.., |it| it.starts_with(NAME_PARAMETER));
+    let mut path = String::new();
+    for segment in uri.path().split('/').skip(1) {
+        let verb = segment.strip_prefix('-');
+        let verb = verb.filter(|verb| verb.is_empty() || verb.starts_with(':'));
+        let is_lock = path.ends_with("/locks");
+        path.push('/');
+        if let Some(verb) = verb
+            && let Some(parameter) = names.next()
+        {
+            path += &name_as_segment(&parameter[NAME_PARAMETER.len()..], is_lock)?;
+            path += verb;
+        } else {
+            path += segment;
+        }
+    }
+    drop(names); // any further `name` stays, and is refused as an unknown field
+    let address = format!("{path}?{}", parameters.join("&"));
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = Some(address.parse().map_err(|_| invalid_address())?);
+    *uri = Uri::from_parts(parts).map_err(|_| invalid_address())?;
+    Ok(())
+}
+
+fn name_as_segment(escaped: &str, is_lock: bool) -> Result<String, Problem> {
+    let name = unescape_form(escaped.as_bytes());
+    let name = name.map_err(|detail| Problem::bad_value("name", detail))?;
+    match &*name {
+        "" => Err(Problem::bad_value("name", "it is empty")),
+        // In a path these are refused. In quotes they are the same locks.
+        "." | ".." if is_lock => Ok(percent_encode(&format!("\"{name}\""))),
+        name => Ok(percent_encode(name)),
+    }
+}
+
+fn invalid_address() -> Problem {
+    Problem::bad_value("path", "it is not a valid address")
+}
+
 /// The name of a zone in the address, and the address within the zone.
 fn split_zone_prefix(path: &str) -> Option<(&str, String)> {
     let (name, rest) = path.strip_prefix("/v1/zones/")?.split_once('/')?;
@@ -58,9 +110,7 @@ pub(crate) fn resolve_zone_prefix(
     if let Some(query) = head.parts.uri.query() {
         address = format!("{address}?{query}");
     }
-    let address = address.parse();
-    head.parts.uri =
-        address.map_err(|_| Problem::bad_value("path", "it is not a valid address"))?;
+    head.parts.uri = address.parse().map_err(|_| invalid_address())?;
     head.zone = Some(zone);
     Ok(())
 }

@@ -167,7 +167,7 @@ impl Gateway {
         &self.arrivals
     }
 
-    pub(crate) fn send_to_node(&self, request: Request) -> Result<Call<'_>, QueueFull> {
+    pub(crate) fn send_to_node(&self, request: Request) -> Result<Call, QueueFull> {
         let may_take_long = matches!(
             request.ask.inner(),
             ClientRequest::Watch(_) | ClientRequest::Read(Query::Snapshot | Query::PausedZones)
@@ -202,7 +202,7 @@ impl Gateway {
         call.next_reply().await
     }
 
-    fn register_call(&self, request: &Request, reply_by: Option<HostTime>) -> Call<'_> {
+    fn register_call(&self, request: &Request, reply_by: Option<HostTime>) -> Call {
         // A client with a key may send a retry to get the answer. A holder whose conversion gets no
         // answer continues as if it had been refused. An owner finds its grant without the answer.
         let is_retryable = request.client != RetryIdentity::None
@@ -223,7 +223,7 @@ impl Gateway {
         );
         drop(calls);
         Call {
-            shared: &self.shared,
+            shared: Arc::clone(&self.shared),
             number,
             is_finished: false,
             returns: false,
@@ -261,8 +261,8 @@ impl Gateway {
 
 /// One request, until its last reply. If it is dropped earlier, the node learns that the caller
 /// disconnected.
-pub(crate) struct Call<'a> {
-    shared: &'a GatewayState,
+pub(crate) struct Call {
+    shared: Arc<GatewayState>,
     number: u64,
     is_finished: bool,
     returns: bool,
@@ -270,7 +270,7 @@ pub(crate) struct Call<'a> {
     pub(crate) key: Option<PublicKey>,
 }
 
-impl Call<'_> {
+impl Call {
     /// The next reply. After "queued" there is another one.
     pub(crate) async fn next_reply(&mut self) -> Result<Reply, NoAnswer> {
         poll_fn(|context| self.poll_reply(context)).await
@@ -308,7 +308,7 @@ impl Call<'_> {
     }
 }
 
-impl Drop for Call<'_> {
+impl Drop for Call {
     fn drop(&mut self) {
         let waiting = lock(&self.shared.calls).waiting.remove(self.number);
         if !self.is_finished {

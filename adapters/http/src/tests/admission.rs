@@ -60,12 +60,20 @@ fn no_change_ignores_if_none_match() {
     test(async {
         let (world, values) = world_of_examples().await;
         for operation in OPERATIONS.iter().filter(|it| it.method != "GET") {
-            let method = operation.method.parse().expect("it is a method");
+            let method: Method = operation.method.parse().expect("it is a method");
             let address = operation.address(&values);
-            let got = world
-                .request(method, &address, &["if-none-match: *"], "")
-                .await;
-            got.assert_problem(400, "bad-value", Some("If-None-Match"));
+            let is_claim = ["acquireLock", "acquireLocks", "takeItem"].contains(&operation.id);
+            for condition in ["*", "\"7\""] {
+                let header = format!("if-none-match: {condition}");
+                let got = world
+                    .request(method.clone(), &address, &[&header], "")
+                    .await;
+                if is_claim && condition == "*" {
+                    assert_ne!(got.json()["field"], "If-None-Match", "{}", operation.id);
+                } else {
+                    got.assert_problem(400, "bad-value", Some("If-None-Match"));
+                }
+            }
         }
     });
 }

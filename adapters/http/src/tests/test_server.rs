@@ -12,6 +12,7 @@ use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
 use crate::state::node_gateway::Gateway;
 use crate::state::node_watchdog::LivenessProbe;
+use crate::state::open_waits::OpenWaits;
 use crate::state::server_status_cache::StatusCache;
 use crate::state::token_derived_keys::{ClusterTlsInfo, Keyring, SharedKeyring};
 use crate::transport::body::{Body, Response};
@@ -261,6 +262,7 @@ impl World {
             event_cache: EventPageCache::default(),
             answer_limit: ResponseMemoryLimit::default(),
             round_robin: RoundRobin::default(),
+            open_waits: OpenWaits::default(),
             wait_margin,
             liveness: LivenessProbe::new(wait_margin),
             connections_max: 100,

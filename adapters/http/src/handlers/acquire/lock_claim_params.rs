@@ -5,10 +5,11 @@ use crate::handlers::acquire::{any_of, connection_lock};
 use crate::request::params::{ClaimParams, SharingParams, TtlParam, resolve_lock_mode};
 use crate::response::problem::{Problem, reject_field_if};
 use bytes::Bytes;
+use std::time::Duration;
 use tenure_core::base::limits::TTL_MS_DEFAULT;
 use tenure_core::base::token::Bound;
 use tenure_core::base::value_parsers::ParsedDuration;
-use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
+use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
@@ -95,6 +96,25 @@ impl ClaimParams {
             priority: self.priority.unwrap_or_default(),
             tolerates: self.tolerates.unwrap_or_default(),
         })
+    }
+
+    /// After how long a request of `client` that still waits is answered with 202, if it asks for that.
+    pub(crate) fn ask_again_interval(
+        &self,
+        client: RetryIdentity,
+    ) -> Result<Option<Duration>, Problem> {
+        let Some(interval) = self.ask_again else {
+            return Ok(None);
+        };
+        let detail = "a claim with `async` is answered at once: remove one of the two";
+        reject_field_if(self.r#async == Some(true), "ask_again", detail)?;
+        let detail = "a claim with `seq` waits without a connection: use `async`";
+        reject_field_if(self.seq.is_some(), "ask_again", detail)?;
+        if client == RetryIdentity::None {
+            let detail = "`ask_again` needs a key: the same request with it continues the wait";
+            return Err(Problem::missing_field("Idempotency-Key", detail));
+        }
+        Ok(Some(Duration::from_millis(interval.as_ms())))
     }
 
     /// The key and the signature of the claim, if it is signed.

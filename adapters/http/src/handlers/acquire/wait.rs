@@ -1,20 +1,54 @@
 //! Requests that may wait: claims and conversions.
 
-use crate::context::{AnswerWithToken, Context, answer_to_problem, next_answer_with_token};
+use crate::context::{
+    AnswerWithToken, Context, answer_to_problem, next_answer_with_token, reply_to_problem,
+};
 use crate::handlers::lock_bodies;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::state::node_gateway::Call;
+use crate::state::open_waits::{ClaimContent, WaitId, WaitingCall};
+use crate::transport::body::Response;
+use std::future::pending;
 use std::time::Duration;
 use tenure_core::base::ids::TicketId;
 use tenure_core::base::limits::REQUEST_TIMEOUT;
+use tenure_core::node::input::{ClientRequest, Query};
+use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::KeyKind;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::lock_set::Part;
-use tenure_rt::clock;
+use tenure_rt::{clock, select};
 
 /// A request that is answered within this time does not count as waiting.
 const WAITING_AFTER: Duration = Duration::from_secs(1);
+
+/// How a request waits for its claim.
+pub(crate) struct WaitOptions {
+    pub(crate) client: RetryIdentity,
+    /// How long the log may take to end the wait. `None` if the request does not wait.
+    pub(crate) timeout: Option<Duration>,
+    /// After how long the client is told to repeat its request.
+    pub(crate) ask_again: Option<Duration>,
+    /// What the next attempt must ask for to continue this wait without the log.
+    pub(crate) content: Option<Box<ClaimContent>>,
+    /// For a client that gets the lock.
+    pub(crate) warnings: Vec<String>,
+}
+
+impl WaitOptions {
+    /// For a request that stays open until its wait ends.
+    pub(crate) const fn new(client: RetryIdentity, timeout: Option<Duration>) -> Self {
+        Self {
+            client,
+            timeout,
+            ask_again: None,
+            content: None,
+            warnings: Vec::new(),
+        }
+    }
+}
 
 impl Context {
     /// The first answer of the log to a request that may wait. For a short time the client may have
@@ -22,7 +56,7 @@ impl Context {
     /// open.
     pub(crate) async fn await_first_answer(
         &self,
-        call: &mut Call<'_>,
+        call: &mut Call,
     ) -> Result<AnswerWithToken, Problem> {
         if let Some(first) = clock::timeout(WAITING_AFTER, next_answer_with_token(call)).await {
             return first;
@@ -41,59 +75,128 @@ impl Context {
         Duration::from_millis(wait_ms).saturating_add(self.state().wait_margin + search)
     }
 
-    /// Waits for the end of a claim. Without a `timeout`, returns its position instead. The queue entry
-    /// stays if the client has a key with which it can ask again.
+    fn wait_id(&self, client: RetryIdentity) -> Option<WaitId> {
+        match client {
+            RetryIdentity::Key(key) => Some(WaitId::new(self.zone(), key)),
+            RetryIdentity::None | RetryIdentity::Session { .. } => None,
+        }
+    }
+
+    /// The call of an earlier attempt of this claim, if its client was told to ask again.
+    pub(crate) fn resume_wait(&self, options: &WaitOptions) -> Option<WaitingCall> {
+        let content = options.content.as_deref().filter(|_| !self.is_dry_run())?;
+        let id = self.wait_id(options.client)?;
+        self.state().open_waits.resume(id, content)
+    }
+
+    /// Answers a claim whose `first` answer has come from the log.
     pub(crate) async fn await_claim(
         &self,
-        mut call: Call<'_>,
+        call: Call,
         first: AnswerWithToken,
-        timeout: Option<Duration>,
-        is_retryable: bool,
-        warnings: Vec<String>,
+        options: WaitOptions,
     ) -> HandlerResult {
-        let (ticket, position, slot) = match first {
-            (Answer::Queued { ticket, position }, _, slot) => (ticket, Some(position), slot),
-            (Answer::Offered { ticket }, _, slot) => (ticket, None, slot),
-            decided => return claim_result_response(self, decided, None, warnings),
+        let waiting = match first {
+            (Answer::Queued { ticket, position }, _, slot) => WaitingCall {
+                call,
+                ticket,
+                position: Some(position),
+                slot,
+            },
+            (Answer::Offered { ticket }, _, slot) => WaitingCall {
+                call,
+                ticket,
+                position: None,
+                slot,
+            },
+            decided => return claim_result_response(self, decided, None, options.warnings),
         };
-        // Without a wait only a retry is in the queue, and its client wants to know the position.
-        let Some(timeout) = timeout else {
-            call.keep_ticket_for_retry();
-            return match next_answer_with_token(&mut call).await? {
-                (
-                    Answer::Queued { .. }
-                    | Answer::Cancelled { .. }
-                    | Answer::Refused(Refusal::NoSuchTicket),
-                    ..,
-                ) => Ok(lock_bodies::ticket_response(
-                    ticket,
-                    position,
-                    is_retryable,
-                    slot,
-                )),
-                ended => claim_result_response(self, ended, position, warnings),
-            };
+        Box::pin(self.await_ticket(waiting, options)).await
+    }
+
+    /// Waits for the end of a claim. Returns its position instead if the request does not wait, if its
+    /// client is to ask again, or if a newer attempt has arrived.
+    pub(crate) async fn await_ticket(
+        &self,
+        mut waiting: WaitingCall,
+        options: WaitOptions,
+    ) -> HandlerResult {
+        let Some(timeout) = options.timeout else {
+            return self.leave_ticket_waiting(waiting, options).await;
         };
         let _waits = self.count_as_waiting();
-        // The log ends the wait (rule 32). If it does not, return the position.
-        match clock::timeout(timeout, await_final_answer(&mut call, ticket)).await {
-            Some(ended) => claim_result_response(self, ended?, position, warnings),
-            None => {
-                call.keep_ticket_for_retry();
-                Ok(lock_bodies::ticket_response(
-                    ticket,
-                    position,
-                    is_retryable,
-                    slot,
-                ))
+        let id = self.wait_id(options.client);
+        let mut attempt = id.map(|id| self.state().open_waits.begin_attempt(id));
+        let is_to_ask_again = async {
+            let Some(attempt) = &mut attempt else {
+                return pending().await;
+            };
+            let Some(interval) = options.ask_again else {
+                return attempt.wait_until_replaced().await;
+            };
+            clock::timeout(interval, attempt.wait_until_replaced()).await;
+        };
+        select! { biased;
+            ended = await_final_answer(&mut waiting.call, waiting.ticket) => {
+                return claim_result_response(self, ended?, waiting.position, options.warnings);
             }
+            () = is_to_ask_again => {}
+            // The log ends the wait (rule 32). If it does not, return the position.
+            () = clock::sleep(timeout) => {
+                waiting.call.keep_ticket_for_retry();
+                return Ok(ticket_response(&waiting, options.client));
+            }
+        }
+        let updated = self.update_position(&mut waiting).await;
+        let response = ticket_response(&waiting, options.client);
+        if let Some(attempt) = attempt {
+            attempt.park(waiting, options.content);
+        }
+        updated.map(|()| response)
+    }
+
+    /// Asks the node for the position. So a client also learns if the node hangs, or serves no clients.
+    async fn update_position(&self, waiting: &mut WaitingCall) -> Result<(), Problem> {
+        let ticket = waiting.ticket;
+        let query = ClientRequest::Stale(Query::Position { ticket });
+        match self.for_internal_query().query_node(query).await? {
+            Reply::Position { place, slot, .. } => {
+                waiting.position = place.map(|it| it.position).or(waiting.position);
+                waiting.slot = slot;
+                Ok(())
+            }
+            reply => Err(reply_to_problem(reply)),
+        }
+    }
+
+    /// Answers a request that does not wait, although its claim does. The queue entry stays if the
+    /// client has a key with which it can ask again.
+    async fn leave_ticket_waiting(
+        &self,
+        mut waiting: WaitingCall,
+        options: WaitOptions,
+    ) -> HandlerResult {
+        waiting.call.keep_ticket_for_retry();
+        match next_answer_with_token(&mut waiting.call).await? {
+            (
+                Answer::Queued { .. }
+                | Answer::Cancelled { .. }
+                | Answer::Refused(Refusal::NoSuchTicket),
+                ..,
+            ) => Ok(ticket_response(&waiting, options.client)),
+            ended => claim_result_response(self, ended, waiting.position, options.warnings),
         }
     }
 }
 
+fn ticket_response(waiting: &WaitingCall, client: RetryIdentity) -> Response {
+    let is_retryable = client != RetryIdentity::None;
+    lock_bodies::ticket_response(waiting.ticket, waiting.position, is_retryable, waiting.slot)
+}
+
 /// The answer that ends the wait for `ticket`.
 pub(crate) async fn await_final_answer(
-    call: &mut Call<'_>,
+    call: &mut Call,
     ticket: TicketId,
 ) -> Result<AnswerWithToken, Problem> {
     loop {

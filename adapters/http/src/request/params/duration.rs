@@ -68,6 +68,12 @@ fn find_duration_spec<'a>(name: &str, specs: &'a [FieldSpec]) -> Option<&'a Fiel
     specs.iter().find(is_it)
 }
 
+/// The lower bound keeps a client from asking in a busy loop. Proxies usually wait for a minute.
+pub(super) fn parse_ask_again(text: &str) -> Result<ParsedDuration, String> {
+    let interval = ParsedDuration::parse(text).map_err(|error| error.to_string())?;
+    check_range(interval, 10, 50_000)
+}
+
 pub(super) fn parse_ttl(text: &str) -> Result<TtlParam, String> {
     match ParsedDuration::parse(text) {
         Ok(ttl) => check_range(ttl, TTL_MS_MIN, TTL_MS_MAX).map(TtlParam::For),

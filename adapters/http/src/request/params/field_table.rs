@@ -187,6 +187,8 @@ fields! {
         "The number of permits to take, of the lock's `capacity`. In a claim with `limits` and no `capacity`: of each limit; default: 1.";
     capacity: u32 = Custom(parsers::parse_permits), Number(1, PERMITS_MAX as u64), "3", "The number of permits that the lock has.";
     r#async: bool = FLAG, Flag, "true", "Answer 202 at once if the claim has to wait.";
+    ask_again: ParsedDuration = Checked(duration::parse_ask_again), Duration, "2s",
+        "Answer 202 if the claim still waits after this time, 10 ms to 50 s. Repeat the request at once, with the same `Idempotency-Key`.";
     lock_delay: ParsedDuration = Checked(duration::parse_bounded_duration::<LOCK_DELAY_MS_MAX>), Duration, "5s",
         "How long the lock stays closed after its holder has lost it; at most 60 s.";
     priority: u8 = Custom(parsers::parse_count), Number(0, PRIORITY_MAX as u64), "0",

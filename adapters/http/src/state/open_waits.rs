@@ -1,0 +1,159 @@
+//! The claims with an `Idempotency-Key` that wait at this server.
+//!
+//! A proxy may keep a request open after its client has left it. So each claim has one open attempt
+//! here, and a newer one replaces it.
+//!
+//! A client that was told to ask again has no open request for a moment. Its call is parked meanwhile:
+//! the node still has a caller, so no other claim passes this one, and the next attempt continues
+//! without an entry in the log. If none comes, the call is dropped like that of a client that has
+//! disconnected. The way of `async=true` would instead keep the lock for 5 s for each dead client.
+
+use crate::state::node_gateway::Call;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tenure_core::base::ids::{RequestId, Slot, TicketId, ZoneId};
+use tenure_core::config::Identity;
+use tenure_core::protocol::command::Acquire;
+use tenure_rt::sync::oneshot;
+use tenure_rt::{clock, lock, spawn};
+
+/// How long a parked call waits for the next attempt.
+pub(crate) const PARKING_TIME: Duration = Duration::from_secs(2);
+
+/// What all attempts of a claim have in common.
+#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+pub(crate) struct WaitId {
+    zone: ZoneId,
+    key: RequestId,
+}
+
+impl WaitId {
+    pub(crate) const fn new(zone: ZoneId, key: RequestId) -> Self {
+        Self { zone, key }
+    }
+}
+
+/// A claim and its user, without what differs between attempts.
+#[derive(PartialEq)]
+pub(crate) struct ClaimContent {
+    identity: Identity,
+    claim: Acquire,
+}
+
+impl ClaimContent {
+    pub(crate) fn new(identity: Identity, claim: &Acquire) -> Box<Self> {
+        let claim = Acquire {
+            wait_ms: 0,
+            any: claim.any.map(|_| 0),
+            ..claim.clone()
+        };
+        Box::new(Self { identity, claim })
+    }
+}
+
+/// The call of a claim that waits, and what the node has last said about it.
+pub(crate) struct WaitingCall {
+    pub(crate) call: Call,
+    pub(crate) ticket: TicketId,
+    pub(crate) position: Option<u64>,
+    pub(crate) slot: Slot,
+}
+
+#[derive(Clone, Default)]
+pub(crate) struct OpenWaits(Arc<Mutex<Table>>);
+
+#[derive(Default)]
+struct Table {
+    attempt_count: u64,
+    entries: BTreeMap<WaitId, Entry>,
+}
+
+/// The newest attempt of a claim.
+struct Entry {
+    number: u64,
+    /// Dropping it tells the attempt that it is replaced.
+    _replaced: oneshot::Sender<()>,
+    parked: Option<ParkedCall>,
+}
+
+struct ParkedCall {
+    waiting: WaitingCall,
+    /// `None` if the next attempt must go through the log.
+    content: Option<Box<ClaimContent>>,
+}
+
+impl OpenWaits {
+    /// Takes the parked call of this claim. A different claim with the same key gets none.
+    pub(crate) fn resume(&self, id: WaitId, content: &ClaimContent) -> Option<WaitingCall> {
+        let mut table = lock(&self.0);
+        let parked = &mut table.entries.get_mut(&id)?.parked;
+        let parked = parked.take_if(|it| it.content.as_deref() == Some(content))?;
+        Some(parked.waiting)
+    }
+
+    /// Replaces the earlier attempt of a claim. The node must have a caller for the new one already.
+    pub(crate) fn begin_attempt(&self, id: WaitId) -> Attempt {
+        let (sender, replaced) = oneshot::channel();
+        let mut table = lock(&self.0);
+        table.attempt_count += 1;
+        let number = table.attempt_count;
+        let entry = Entry {
+            number,
+            _replaced: sender,
+            parked: None,
+        };
+        table.entries.insert(id, entry);
+        Attempt {
+            waits: self.clone(),
+            id,
+            number,
+            replaced,
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn is_empty(&self) -> bool {
+        lock(&self.0).entries.is_empty()
+    }
+}
+
+/// One attempt of a claim. Dropping it also drops its parked call.
+pub(crate) struct Attempt {
+    waits: OpenWaits,
+    id: WaitId,
+    number: u64,
+    replaced: oneshot::Receiver<()>,
+}
+
+impl Attempt {
+    pub(crate) async fn wait_until_replaced(&mut self) {
+        drop((&mut self.replaced).await);
+    }
+
+    /// Keeps the call for the next attempt, unless that has begun.
+    pub(crate) fn park(mut self, waiting: WaitingCall, content: Option<Box<ClaimContent>>) {
+        let mut table = lock(&self.waits.0);
+        let entry = table.entries.get_mut(&self.id);
+        let Some(entry) = entry.filter(|it| it.number == self.number) else {
+            return;
+        };
+        entry.parked = Some(ParkedCall { waiting, content });
+        drop(table);
+        drop(spawn(async move {
+            clock::timeout(PARKING_TIME, self.wait_until_replaced()).await;
+        }));
+    }
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        let entries = &mut lock(&self.waits.0).entries;
+        if entries
+            .get(&self.id)
+            .is_some_and(|it| it.number == self.number)
+        {
+            entries.remove(&self.id);
+        }
+    }
+}
