@@ -48,7 +48,10 @@ async def renewals_keep_a_lock_when_answers_become_slow(s: Scene) -> None:
         # The first attempt is answered in time, though after its timeout. A second would not be.
         # It stays open for at most 2 s + 4 s.
         client.network.delay_answers(min(ttl_ms / 3500, 5))
-    view = await s.sees(lambda view: not view["holders"] or view["holders"][0]["held_ms"] > ttl_ms)
+    # Later renewals need the connection of the first, since a new handshake would take too long.
+    view = await s.sees(
+        lambda view: not view["holders"] or view["holders"][0]["held_ms"] > 2 * ttl_ms
+    )
     assert await lock.is_held()
     safe(view["holders"], "it is held after its end")
     with contextlib.suppress(Refused):  # a slow TLS handshake may outlast the lease
