@@ -86,10 +86,8 @@ func (c *Client) claimOnce(ctx context.Context, r *transport.Request, t *terms) 
 	if strings.HasPrefix(r.Path, "/queues/") && g.Item == nil {
 		return nil, g, l.lost(errors.New("the attempt had ended when its answer arrived"))
 	}
-	if l.isOld(t.wait > 0) {
-		if err := l.renew(ctx, c.transport.Patience()); err != nil {
-			return nil, g, err
-		}
+	if err := l.renewIfOld(ctx, t.wait > 0); err != nil {
+		return nil, g, err
 	}
 	lock, err := l.start()
 	return lock, g, err

@@ -33,10 +33,8 @@ func (c *Client) AdoptExclusive(ctx context.Context, name, token string) (*Lock,
 	t.ttl, t.isStatic, t.renews = transport.FromMillis(g.TTL), g.TTL == 0, true
 	l := newLease(ctx, c, g, t, r.Key.Created())
 	l.mayHaveDelay = true
-	if l.isOld(false) {
-		if err := l.renew(ctx, c.transport.Patience()); err != nil {
-			return nil, asLoss(name, err)
-		}
+	if err := l.renewIfOld(ctx, false); err != nil {
+		return nil, asLoss(name, err)
 	}
 	return l.start()
 }

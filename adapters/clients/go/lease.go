@@ -70,16 +70,17 @@ func (l *lease) renewalTime() time.Duration {
 	return l.sent + l.ttl/3
 }
 
-// isOld reports whether a new grant needs a renewal before the program gets
-// it. After a long wait, even one that is otherwise not renewed does.
-func (l *lease) isOld(couldWait bool) bool {
-	if l.ttl == 0 {
-		return false
-	}
+// renewIfOld renews a new grant that needs it before the program gets it. After a
+// long wait, even one that is otherwise not renewed does.
+func (l *lease) renewIfOld(ctx context.Context, couldWait bool) error {
+	due := l.lossTime()
 	if l.renews || couldWait {
-		return l.client.now() >= l.renewalTime()
+		due = l.renewalTime()
 	}
-	return l.client.now() >= l.lossTime()
+	if l.ttl == 0 || l.client.now() < due {
+		return nil
+	}
+	return l.renew(ctx, l.client.transport.Patience())
 }
 
 // start hands the lease to the program.

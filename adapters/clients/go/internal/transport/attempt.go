@@ -50,7 +50,7 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 	}
 	asksForMembers := s.host.list != c.t.owner && strings.HasPrefix(e.path, "/v1/")
 	if asksForMembers {
-		e.header.Set("Tenure-Members", c.t.memberList.knownVersion())
+		e.header.Set("Tenure-Members", c.t.memberList.Load().Version)
 	}
 	sent := c.t.Now()
 	var res *response
@@ -71,7 +71,10 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 	}
 	if asksForMembers && a != nil {
 		c.t.followMembers(s, res)
-		if !isUnauthenticated(err) && (err == nil || err == errAskAgain || c.isFinal(err)) && c.t.memberList.noteAnswer(c.t.Now()) {
+	}
+	if asksForMembers && !isUnauthenticated(err) && (err == nil || err == errAskAgain || c.isFinal(err)) {
+		c.t.noteCurrentList() // the answer would have had a newer one
+		if c.t.hasNoCluster && !c.t.memberList.Load().Dev && c.t.IsNewWarning(noCluster) {
 			c.log(ctx, slog.LevelWarn, noCluster)
 		}
 	}

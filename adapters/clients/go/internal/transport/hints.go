@@ -1,14 +1,12 @@
 package transport
 
 import (
-	"cmp"
 	"encoding/json"
 	"net"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"tenure.invalid/tenure.git/adapters/clients/go/internal/settings"
@@ -31,63 +29,33 @@ var (
 	versionForm   = regexp.MustCompile(`^[!-~]{1,256}$`) // it goes into a header
 )
 
-// A memberList is what the client knows of the header Tenure-Members.
+// A memberList is the content of the header Tenure-Members.
 type memberList struct {
-	mu           sync.Mutex
-	version      string
-	currentUntil time.Duration
-	isDev        bool
-	needsDev     bool // no cluster is configured, and no server has answered yet
-}
-
-func (m *memberList) knownVersion() string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return cmp.Or(m.version, "0")
-}
-
-func (m *memberList) isOfDevServer() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.isDev
-}
-
-// noteAnswer takes note of an answer that would have had a newer list. It reports
-// whether the client must warn that it has no cluster.
-func (m *memberList) noteAnswer(now time.Duration) (mustWarn bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	mustWarn = m.needsDev && !m.isDev
-	m.currentUntil, m.needsDev = now+maxListAge, false
-	return mustWarn
+	Version, Group string
+	Addresses      []string
+	Dev            bool
 }
 
 // KeepMembersCurrent asks for the members in the background, if no answer has
 // told of them for a minute.
 func (t *Transport) KeepMembersCurrent() {
-	m := &t.memberList
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if now := t.Now(); t.discovery && now >= m.currentUntil {
-		m.currentUntil = now + maxListAge
+	if t.discovery && t.Now() >= time.Duration(t.listCurrentUntil.Load()) {
+		t.noteCurrentList()
 		go t.Send(t.life, &Request{Method: "GET", Path: "/v1/me", IsRaw: true, isForMembers: true}, nil)
 	}
 }
 
+func (t *Transport) noteCurrentList() { t.listCurrentUntil.Store(int64(t.Now() + maxListAge)) }
+
 // followMembers takes note of the members that a response names, if any.
 func (t *Transport) followMembers(from *server, res *response) {
-	var list struct {
-		Version, Group string
-		Addresses      []string
-		Dev            bool
-	}
+	var list memberList
 	if json.Unmarshal([]byte(res.header.Get("Tenure-Members")), &list) != nil || !versionForm.MatchString(list.Version) {
 		return
 	}
-	m := &t.memberList
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.version, m.currentUntil, m.isDev = list.Version, t.Now()+maxListAge, list.Dev
+	t.listChange.Lock()
+	defer t.listChange.Unlock()
+	t.memberList.Store(&list)
 	if addresses, ok := parseHint(list.Group, list.Addresses, maxMembers, from.host.Address); ok && t.discovery {
 		t.members.learn(list.Group, slices.DeleteFunc(addresses, t.isConfigured))
 	}

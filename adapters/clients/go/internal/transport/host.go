@@ -14,22 +14,6 @@ import (
 // lookupInterval is the least time between two lookups of a name.
 const lookupInterval = time.Second
 
-// A lookup asks for the IP addresses of a name in the background. Several calls share it.
-type lookup struct {
-	began time.Duration
-	done  chan struct{}
-	err   error
-}
-
-func (l *lookup) isDone() bool {
-	select {
-	case <-l.done:
-		return true
-	default:
-		return false
-	}
-}
-
 // A host is an address that the client knows, with a server for each IP address
 // of its name. It keeps these until a lookup finds others.
 type host struct {
@@ -38,10 +22,12 @@ type host struct {
 	list  *learned // nil if it is configured
 	group string   // if it is learned: the group that it must be in
 
-	mu       sync.Mutex
-	resolved []*server // until a lookup succeeds, one server without an IP address
-	lookup   *lookup   // the last one, or nil
-	isClosed bool
+	mu         sync.Mutex
+	resolved   []*server     // until a lookup succeeds, one server without an IP address
+	lookedUp   chan struct{} // closed when the last lookup ends
+	lookupErr  error
+	nextLookup time.Duration // none begins before this time
+	isClosed   bool
 }
 
 func newHost(t *Transport, a settings.Address, list *learned, group string) *host {
@@ -74,10 +60,11 @@ func (h *host) servers() []*server {
 
 // awaitLookup is for a host whose name has no result yet.
 func (h *host) awaitLookup(ctx context.Context, timeout time.Duration) error {
-	lookup := h.refresh()
 	select {
-	case <-lookup.done:
-		return lookup.err
+	case <-h.refresh():
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		return h.lookupErr
 	case <-ctx.Done():
 	case <-time.After(timeout):
 	}
@@ -85,29 +72,26 @@ func (h *host) awaitLookup(ctx context.Context, timeout time.Duration) error {
 }
 
 // refresh looks the name up in the background, unless a lookup is running or recent.
-func (h *host) refresh() *lookup {
+func (h *host) refresh() (ended <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !h.isIP() && (h.lookup == nil || h.lookup.isDone() && h.t.Now() >= h.lookup.began+lookupInterval) {
-		l := &lookup{began: h.t.Now(), done: make(chan struct{})}
-		h.lookup = l
-		go func() {
-			defer close(l.done)
-			l.err = h.update()
-		}()
+	if now := h.t.Now(); !h.isIP() && now >= h.nextLookup {
+		h.lookedUp, h.nextLookup = make(chan struct{}), now+Forever
+		go h.update(now)
 	}
-	return h.lookup
+	return h.lookedUp
 }
 
-func (h *host) update() error {
+func (h *host) update(began time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxTimeout)
 	defer cancel()
 	ips, err := h.t.resolve(ctx, h.Host)
-	if err != nil {
-		return err
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	defer close(h.lookedUp)
+	if h.lookupErr, h.nextLookup = err, began+lookupInterval; err != nil {
+		return
+	}
 	// Known servers keep their order, also if the resolver rotates its result.
 	var next []*server
 	for _, s := range h.resolved {
@@ -126,7 +110,6 @@ func (h *host) update() error {
 	if h.resolved = next; len(next) > known && h.list == nil {
 		h.t.noteFound()
 	}
-	return nil
 }
 
 func (h *host) close() {
@@ -174,6 +157,17 @@ func (t *Transport) noteServed(s *server) {
 	t.members.noteServed(s)
 	if !s.isLearned() {
 		t.preferred.Store(s)
+	}
+}
+
+// noteInterruption leaves a server that has answered nothing since an earlier call was
+// cancelled there. If all calls end before their timeout, no attempt would ever fail.
+func (t *Transport) noteInterruption(s *server) {
+	s.silentSince.CompareAndSwap(0, int64(t.Now()))
+	isSilent := t.Now()-time.Duration(s.silentSince.Load()) >= max(FirstTimeout, 2*t.Latency())
+	if (isSilent || s.ip == "") && !t.IsShut() { // without an IP address, the name server is silent
+		s.suspect()
+		t.noteFailure(s)
 	}
 }
 

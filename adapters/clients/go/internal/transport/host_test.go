@@ -116,7 +116,8 @@ func TestARequestLeavesASilentAddressWhenItsNameHasAnother(t *testing.T) {
 			Silence(w, r)
 		}, served)
 		n.ips.Store([]string{"127.0.0.1"})
-		Expect(t, n.hosts[0].update(), nil)
+		<-n.hosts[0].refresh()
+		n.suspend(lookupInterval)
 		n.resolve = func(context.Context, string) ([]string, error) { <-repeated; return []string{"127.0.0.2"}, nil }
 		n.hosts[0].refresh()
 		n.latency.Store(int64(maxTimeout))

@@ -167,7 +167,6 @@ func TestAMissedDeadlineIsNoFailureOfTheServer(t *testing.T) {
 	t.Parallel()
 	client := clientOf(t, 0, NewMock(t, Silence), NewMock(t, served))
 	first := client.configured()[0]
-	first.answered.Store(int64(Forever)) // it serves other calls
 	short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 	defer cancel()
 	Expect(t, client.do(short, newRead()), context.DeadlineExceeded)

@@ -20,12 +20,11 @@ const maxBody = 64 << 20
 
 // A server is one IP address of a host.
 type server struct {
-	host       *host
-	ip         string       // or "" if the host's name is not resolved yet
-	httpPort   atomic.Int64 // the port at which Tenure has answered, or 0
-	answered   atomic.Int64 // the time of the last sign of health
-	isSuspect  atomic.Bool  // an attempt has failed since the idle connections were closed
-	isChecking atomic.Bool
+	host        *host
+	ip          string       // or "" if the host's name is not resolved yet
+	httpPort    atomic.Int64 // the port at which Tenure has answered, or 0
+	silentSince atomic.Int64 // the first cancellation of a call since its last answer, or 0
+	isSuspect   atomic.Bool  // an attempt has failed since the idle connections were closed
 
 	mu        sync.Mutex
 	pool      *http.Transport
@@ -123,7 +122,7 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *re
 	}
 	switch {
 	case err == nil && res.status < 500:
-		s.answered.Store(int64(h.t.Now()))
+		s.silentSince.Store(0)
 	case err == nil || ctx.Err() == nil || context.Cause(ctx) == errBroken:
 		s.suspect()
 	}

@@ -36,16 +36,16 @@ type Transport struct {
 	// Now reads the clock of all times in the client. Tests replace it.
 	Now func() time.Duration
 
-	options    Options
-	apiKey     func() settings.Key
-	trust      *trust
-	resolve    func(ctx context.Context, name string) ([]string, error)
-	hosts      []*host // the configured ones
-	discovery  bool    // it may use others
-	owner      *learned
-	members    *learned
-	memberList memberList
-	zone       zone
+	options      Options
+	apiKey       func() settings.Key
+	trust        *trust
+	resolve      func(ctx context.Context, name string) ([]string, error)
+	hosts        []*host // the configured ones
+	discovery    bool    // it may use others
+	owner        *learned
+	members      *learned
+	hasNoCluster bool // none is configured
+	zone         zone
 
 	life          context.Context // ends when Close begins
 	endLife       context.CancelFunc
@@ -59,6 +59,10 @@ type Transport struct {
 	rawIndex  atomic.Uint64          // the same for raw requests, which may concern a group with another log
 	latency   atomic.Int64           // how long the last answered attempt took
 	hasServed atomic.Bool            // a server has told the outcome of a request
+
+	memberList       atomic.Pointer[memberList] // the last one
+	listCurrentUntil atomic.Int64
+	listChange       sync.Mutex // so that the members are those of that list
 
 	mu     sync.Mutex
 	warned map[string]bool
@@ -104,9 +108,11 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 		return nil, err
 	}
 	t := &Transport{Now: uptime, options: options, apiKey: s.APIKey, trust: trust, resolve: lookUp, warned: map[string]bool{}}
-	t.found = make(chan struct{})
+	t.found, t.tasks.open = make(chan struct{}), map[chan struct{}]string{}
+	t.withdrawals.turn, t.withdrawals.open = make(chan struct{}, 1), make(chan struct{}, withdrawalsAtOnce)
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
-	t.discovery, t.memberList.needsDev = s.Discovery, s.IsDefault
+	t.discovery, t.hasNoCluster = s.Discovery, s.IsDefault
+	t.memberList.Store(&memberList{Version: "0"})
 	t.zone.name, t.zone.doubtfulFile = s.Zone, s.DoubtfulZoneFile
 	for _, a := range s.Addresses {
 		t.hosts = append(t.hosts, newHost(t, a, nil, ""))

@@ -74,17 +74,19 @@ func TestInAnOutageOneWithdrawalIsSentAtATime(t *testing.T) {
 	Equal(t, len(keys), claims)
 }
 
-func TestABatchThatFailsIsNotRepeatedAtOnce(t *testing.T) {
+func TestWhenAnOutageBeginsOneWithdrawalGoesOn(t *testing.T) {
 	t.Parallel()
-	queued := make(chan struct{})
-	m := NewMock(t, func(w http.ResponseWriter, r *http.Request) { <-queued; served(w, r) }, Refuse(503, "no-quorum"))
+	queued, allOpen := make(chan struct{}), make(chan struct{})
+	m := NewMock(t, func(w http.ResponseWriter, r *http.Request) { <-queued; served(w, r) },
+		func(w http.ResponseWriter, r *http.Request) { <-allOpen; Refuse(503, "no-quorum")(w, r) })
 	client := clientOf(t, 0, m)
 	client.latency.Store(int64(maxTimeout)) // so that the first attempt lasts
 	client.abandon(100, false)
 	close(queued)
-	for range 1 + withdrawalBatch {
+	for range 1 + withdrawalsAtOnce {
 		<-m.Requests
 	}
+	close(allOpen)
 	key := (<-m.Requests).Header.Get("Idempotency-Key")
 	for range 3 {
 		Equal(t, (<-m.Requests).Header.Get("Idempotency-Key"), key)

@@ -29,7 +29,7 @@ func (z *zone) root() string {
 // a file about other servers, and is unknown to a development server.
 func (c *call) leaveMissingZone(ctx context.Context, err error) bool {
 	z := &c.t.zone
-	if !hasCode(err, "unknown-zone") || z.doubtfulFile == "" || !c.t.memberList.isOfDevServer() {
+	if !hasCode(err, "unknown-zone") || z.doubtfulFile == "" || !c.t.memberList.Load().Dev {
 		return false
 	}
 	if !z.isMissing.Swap(true) {
