@@ -166,6 +166,19 @@ class Connections(unittest.TestCase):
     def test_the_same_with_asyncio(self) -> None:
         asyncio.run(self.check(partial(tenure.AsyncClient(self.host).request, "GET", "/v1/a")))
 
+    def test_the_connections_of_checks_do_not_pile_up(self) -> None:
+        async def check_twice() -> None:
+            send = Send(f"http://{self.host}", "127.0.0.1", None, "GET", "/", {}, None, 25)
+            send.needs_new_connection = True
+            async with contextlib.AsyncExitStack() as stack:
+                sessions = Sessions()
+                stack.push_async_callback(sessions.close)
+                await asyncio.gather(sessions.send(send).task, sessions.send(send).task)
+                await sessions.send(send).task
+                self.assertEqual(len(sessions._open), 1)
+
+        asyncio.run(check_twice())
+
 
 class LateAnswers(unittest.IsolatedAsyncioTestCase):
     """A new handshake on a slow network could cost a lease."""

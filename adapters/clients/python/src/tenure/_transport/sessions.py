@@ -69,9 +69,9 @@ class Sessions:
             outcome = await _request(session, send)
             return outcome
         finally:
-            if isinstance(outcome, Response):
+            if isinstance(outcome, Response) and not send.needs_new_connection:
                 self._idle.append(_Idle(session, send, now()))
-            else:  # it has no connection, and the next request closes it
+            else:  # the next request closes it
                 self._idle.appendleft(_Idle(session, send, -math.inf))
 
     def _take_idle(self, send: Send) -> aiohttp.ClientSession | None:
