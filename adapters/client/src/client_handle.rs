@@ -116,6 +116,15 @@ impl Client {
         })
     }
 
+    /// The zone of the client's locks. It is final after the first answer: see
+    /// [`crate::settings::ClientSettings::is_zone_optional`].
+    pub fn zone(&self) -> String {
+        match self.shared.outputs.zone.borrow().as_str() {
+            "" => "default".to_owned(),
+            zone => zone.to_owned(),
+        }
+    }
+
     /// Another reference to the same connection, for guards, elections and watches. It does not
     /// count as a handle of the program.
     pub(crate) fn uncounted_clone(&self) -> Self {

@@ -4,6 +4,7 @@ use crate::error::Error;
 use crate::options::{Listeners, Options};
 use api_key_file::{ApiKeyFile, wait_until_replaced};
 use connection::{Attempt, DriverIo, WakeReason};
+use dev_zone::DevZoneFallback;
 use dialing::Dialing;
 use latency_probe::LatencyMonitor;
 use no_server_detection::UnreachableDetector;
@@ -29,6 +30,7 @@ use tenure_rt::{clock, lease_clock, select, spawn};
 mod api_key_file;
 mod background;
 mod connection;
+mod dev_zone;
 mod dialing;
 mod latency_probe;
 mod no_server_detection;
@@ -46,7 +48,7 @@ const GONE: GrantState = GrantState {
     until: Some(HostTime::ZERO),
 };
 
-const NO_CLUSTER_WARNING: &str = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other machine: set TENURE_ENDPOINTS, or `endpoints` in /etc/tenure/client.toml";
+const NO_CLUSTER_WARNING: &str = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other machine: set TENURE_ENDPOINTS, or `endpoints` in /etc/tenure/client.toml. If one machine is all you need, set it to 127.0.0.1";
 
 /// What the guards of a grant know.
 #[derive(Clone, Copy, Debug)]
@@ -147,6 +149,8 @@ struct Driver {
     listeners: Listeners,
     /// Whether the client has yet to find out if it must warn that no cluster is configured.
     has_unchecked_default: bool,
+    dev_zone: Option<DevZoneFallback>,
+    zone: watch::Sender<String>,
     inbox: mpsc::Receiver<DriverMessage>,
     handles: mpsc::Receiver<Infallible>,
     /// Whether the program waits for the client to end.
@@ -180,6 +184,8 @@ pub(crate) struct DriverOutputs {
     pub(crate) ended: watch::Receiver<()>,
     pub(crate) config: watch::Receiver<Option<ConfigVersion>>,
     pub(crate) session: watch::Receiver<Option<SessionText>>,
+    /// Empty for the default zone.
+    pub(crate) zone: watch::Receiver<String>,
 }
 
 impl Debug for DriverOutputs {
@@ -209,6 +215,8 @@ pub(crate) fn start(
     let (ending, ended) = watch::channel(());
     let (teller, config) = watch::channel(None);
     let (teller_of_session, session) = watch::channel(None);
+    let (teller_of_zone, zone) = watch::channel(settings.zone.clone());
+    let dev_zone = DevZoneFallback::new(&options, resumed, Seed::new(!seed));
     let api_key_file = options
         .api_key_file
         .map(|path| ApiKeyFile::new(path, &settings.api_key.0, options.key_poll_interval));
@@ -232,6 +240,8 @@ pub(crate) fn start(
         latency: LatencyMonitor::new(options.measure_every),
         listeners: options.listeners,
         has_unchecked_default: options.has_default_endpoints,
+        dev_zone,
+        zone: teller_of_zone,
         inbox,
         handles,
         is_finishing: false,
@@ -249,6 +259,7 @@ pub(crate) fn start(
         ended,
         config,
         session,
+        zone,
     })
 }
 
@@ -271,6 +282,7 @@ fn check_options(options: &Options, dialing: &Dialing) -> Result<(), Error> {
 impl Driver {
     async fn run(mut self) {
         self.step_core(Input::Tick);
+        self.ask_about_optional_zone();
         loop {
             self.flush_outputs();
             let is_unused = self.is_finishing && self.is_unused();
@@ -353,6 +365,9 @@ impl Driver {
                     is_watch: matches!(*request, ClientCall::Request(ClientRequest::Watch(_))),
                 };
                 self.waiters.insert(call, waiting);
+                if let Some(fallback) = &mut self.dev_zone {
+                    fallback.keep_call(call, &request, &self.waiters);
+                }
                 self.step_core(Input::Call {
                     call,
                     request: *request,
@@ -420,6 +435,7 @@ impl Driver {
     fn flush_outputs(&mut self) {
         self.step_core(Input::Flush);
         while !self.outputs.is_empty() {
+            self.settle_optional_zone();
             let mut outputs = std::mem::take(&mut self.outputs);
             for output in outputs.drain(..) {
                 self.on_core_output(output);

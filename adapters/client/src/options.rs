@@ -48,6 +48,8 @@ pub struct Options {
     pub(crate) has_default_endpoints: bool,
     /// What is wrong with the files of settings, but does not prevent their use.
     pub(crate) warnings: Vec<String>,
+    /// The warning for a server with `--dev` that lacks the zone, if `default` may then replace it.
+    pub(crate) dev_zone_warning: Option<String>,
     pub(crate) listeners: Listeners,
     pub(crate) measure_every: Option<Duration>,
 }
@@ -102,6 +104,7 @@ impl Options {
             known_members: None,
             has_default_endpoints: false,
             warnings: Vec::new(),
+            dev_zone_warning: None,
             listeners: Listeners::default(),
             measure_every: Some(MEASURE_EVERY),
         }
@@ -118,8 +121,8 @@ impl Options {
         Self::new(Vec::<String>::new()).or_env()
     }
 
-    /// Takes what these options lack from the sources of [`Self::from_env`]. A file is skipped if it is
-    /// about another cluster than the addresses or the API key that are set.
+    /// Takes what these options lack from the sources of [`Self::from_env`]. The zone of a file applies
+    /// unless its API key is of another cluster, or a server with `--dev` lacks that zone.
     ///
     /// # Errors
     ///
@@ -142,7 +145,7 @@ impl Options {
         }
         let is_default = |endpoint: &String| DEFAULT_ENDPOINTS.contains(&endpoint.as_str());
         self.has_default_endpoints =
-            settings.addresses_origin().is_none() && self.settings.endpoints.iter().all(is_default);
+            !settings.has_cluster() && self.settings.endpoints.iter().all(is_default);
         if self.settings.api_key.0.is_empty() && self.api_key_file.is_none() {
             self.settings.api_key = ApiKey(settings.api_key().unwrap_or_default().to_owned());
             self.api_key_file = settings.api_key_file().map(Path::to_owned);
@@ -153,6 +156,7 @@ impl Options {
                 .zone()
                 .unwrap_or_default()
                 .clone_into(&mut self.settings.zone);
+            self.dev_zone_warning = settings.dev_zone_warning();
         }
         self.discovery = self.discovery.or(settings.discovery());
         self.requires_tls |= settings.requires_tls();
@@ -293,6 +297,7 @@ impl Options {
     #[must_use]
     pub fn zone(mut self, zone: impl Into<String>) -> Self {
         self.settings.zone = zone.into();
+        self.dev_zone_warning = None;
         self
     }
 

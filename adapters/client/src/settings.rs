@@ -5,15 +5,18 @@
 //! machine's file. `docs/CLIENTS.md` has the rules.
 
 use crate::options::{Options, api_key_in};
+use files::Found;
 use layer::{Addresses, ApiKeySetting, Layer};
 use serde::{Deserialize, Serialize};
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fmt::{self, Debug, Formatter};
 use std::io;
 use std::path::{Path, PathBuf};
 use tenure_core::base::token::ApiKey;
+use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_rt::tls::{authority_in_api_key, is_key_for_tls};
 
+mod files;
 mod layer;
 
 /// The native addresses of the servers that `tenure serve --dev` starts.
@@ -21,8 +24,6 @@ pub const DEFAULT_ENDPOINTS: [&str; 3] = ["127.0.0.1:7601", "127.0.0.1:7611", "1
 
 /// The message for a text that does not have the form of an API key.
 pub const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_…_…";
-
-const MACHINE_FILE: &str = "/etc/tenure/client.toml";
 
 /// Where a setting comes from.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -37,6 +38,21 @@ pub enum Origin {
     Machine(PathBuf),
 }
 
+impl Origin {
+    /// The file, if this is one.
+    pub fn file(&self) -> Option<&Path> {
+        match self {
+            Self::Login(file) | Self::Machine(file) => Some(file),
+            Self::Arguments | Self::Variables => None,
+        }
+    }
+}
+
+/// Whether a variable with this value counts as unset. CI systems and templates leave such values.
+pub fn is_blank(value: &OsStr) -> bool {
+    trim_pasted_value(&value.to_string_lossy()).is_empty()
+}
+
 type Variables = dyn Fn(&str) -> Option<OsString>;
 type KeyReader = dyn Fn(&Path) -> io::Result<String>;
 
@@ -47,6 +63,8 @@ pub struct Sources {
     read_key: Box<KeyReader>,
     login_text: Option<String>,
     reads_user: bool,
+    /// The certificate authorities of the cluster, if the process is its operator.
+    operator_authorities: Option<Vec<String>>,
     has_zone: bool,
 }
 
@@ -69,6 +87,7 @@ impl Sources {
             read_key: Box::new(api_key_in),
             login_text: None,
             reads_user: true,
+            operator_authorities: None,
             has_zone: false,
         }
     }
@@ -87,7 +106,7 @@ impl Sources {
         self
     }
 
-    /// Whether the program has chosen its zone, so that the zone of a skipped file needs no warning.
+    /// Whether the program has chosen its zone, or needs none. Then the zone of a file does not matter.
     #[must_use]
     pub const fn has_zone(mut self, has_zone: bool) -> Self {
         self.has_zone = has_zone;
@@ -115,16 +134,17 @@ impl Sources {
         self
     }
 
+    /// Reads no API key, and only the zone of the files, for an operator who knows the cluster and its
+    /// certificate authorities. With [`Self::has_zone`] it reads no file.
+    #[must_use]
+    pub fn for_operator(mut self, authorities: Vec<String>) -> Self {
+        self.operator_authorities = Some(authorities);
+        self.without_user()
+    }
+
     /// The file of the login, according to the XDG Base Directory Specification. It need not exist.
     pub fn login_path(&self) -> Option<PathBuf> {
-        let absolute = |name| {
-            self.variable(name)
-                .map(PathBuf::from)
-                .filter(|it| it.is_absolute())
-        };
-        let folder =
-            absolute("XDG_CONFIG_HOME").or_else(|| Some(absolute("HOME")?.join(".config")));
-        Some(folder?.join("tenure/client.toml"))
+        Some(self.login_place()?.file)
     }
 
     /// Reads the settings.
@@ -140,51 +160,85 @@ impl Sources {
             _ => true,
         };
         let variables = Layer::from_variables(|name| self.variable(name).filter(|_| counts(name)))?;
-        let mut settings = ClientSettings::default();
+        let mut settings = ClientSettings {
+            is_of_operator: self.operator_authorities.is_some(),
+            ..ClientSettings::default()
+        };
         settings.add(&self.arguments, &self.read_key)?;
         settings.add(&variables, &self.read_key)?;
-        if self.reads_user {
-            let files = [self.read_login()?, self.read_machine_file()?];
-            for file in files.iter().flatten() {
-                settings.add_file(file, &self.read_key)?;
-            }
-            for file in files.iter().flatten().filter(|_| !self.has_zone) {
-                settings.warn_of_skipped_zone(file);
-            }
+        settings.add_zone(&variables);
+        if self.reads_user || settings.is_of_operator && !self.knows_zone(&settings) {
+            self.add_files(&mut settings)?;
         }
         Ok(settings)
     }
 
-    /// An empty variable counts as unset, as CI systems and Compose files set them.
     fn variable(&self, name: &str) -> Option<OsString> {
-        (self.variables)(name).filter(|value| !value.is_empty())
+        (self.variables)(name).filter(|value| !is_blank(value))
     }
 
-    fn read_login(&self) -> io::Result<Option<Layer>> {
-        let Some(path) = self.login_path() else {
-            return Ok(None);
-        };
-        // Either there is no login, or HOME belongs to another account than that of this process.
-        let text = self.login_text.clone().map(String::into_bytes);
-        let bytes = text.or_else(|| std::fs::read(&path).ok());
-        let parse = |bytes: Vec<u8>| Layer::from_file(Origin::Login(path.clone()), &path, &bytes);
-        bytes.map(parse).transpose()
+    const fn knows_zone(&self, settings: &ClientSettings) -> bool {
+        self.has_zone || settings.zone.is_some()
     }
 
-    fn read_machine_file(&self) -> io::Result<Option<Layer>> {
-        let path = match self.variable("TENURE_CLIENT_FILE") {
-            Some(path) => PathBuf::from(path),
-            None if Path::new(MACHINE_FILE).exists() => PathBuf::from(MACHINE_FILE),
-            None => return Ok(None),
+    fn add_files(&self, settings: &mut ClientSettings) -> io::Result<()> {
+        let mut listed_with_zone = None;
+        for found in [self.read_login()?, self.read_machine_file()?] {
+            let is_needed = !(settings.has_cluster() && self.knows_zone(settings));
+            match found {
+                Found::File(file) => {
+                    settings.warnings.extend_from_slice(&file.warnings);
+                    self.add_zone_of_file(settings, &file);
+                    if self.reads_user {
+                        settings.add_file(&file, &self.read_key)?;
+                    }
+                    if settings.zone_origin() == Some(&file.origin) {
+                        listed_with_zone = Some(file.addresses);
+                    }
+                }
+                Found::Unreadable(error) if is_needed => return Err(error),
+                Found::ForeignHome(warning) if is_needed => settings.warnings.push(warning),
+                Found::Nothing | Found::Unreadable(_) | Found::ForeignHome(_) => {}
+            }
+        }
+        let in_use = Addresses {
+            endpoints: settings.endpoints(),
+            urls: settings.urls(),
         };
-        let bytes = std::fs::read(&path).map_err(|error| {
-            let advice = "make it readable, or name another file in TENURE_CLIENT_FILE";
-            io::Error::new(
-                error.kind(),
-                format!("{}: {error}; {advice}", path.display()),
-            )
-        })?;
-        Layer::from_file(Origin::Machine(path.clone()), &path, &bytes).map(Some)
+        settings.is_zone_optional = listed_with_zone
+            .is_some_and(|listed| in_use.are_all_loopback() && !in_use.is_any_in(&listed));
+        Ok(())
+    }
+
+    /// A lock in the wrong zone excludes no other holder, so only a proof sets a zone aside.
+    fn add_zone_of_file(&self, settings: &mut ClientSettings, file: &Layer) {
+        let (None, Some(zone), Some(path)) = (&settings.zone, &file.zone, file.origin.file())
+        else {
+            return;
+        };
+        if !self.is_of_another_cluster(file, settings) {
+            settings.add_zone(file);
+        } else if !self.has_zone {
+            settings.warnings.push(format!(
+                "{} is skipped, because its API key is of another cluster: its zone {zone} does not apply. Set TENURE_ZONE to choose the zone",
+                path.display()
+            ));
+        }
+    }
+
+    /// During a rotation of the token key, the keys of one cluster name two authorities. So an
+    /// address counts for more than a key.
+    fn is_of_another_cluster(&self, file: &Layer, settings: &ClientSettings) -> bool {
+        let authority_in = |key: &str| Some(authority_in_api_key(key)?.to_string());
+        let mut own = self.operator_authorities.clone().unwrap_or_default();
+        own.extend(settings.api_key().and_then(authority_in));
+        if own.is_empty() || settings.addresses.is_any_in(&file.addresses) {
+            return false;
+        }
+        // The file's key may be for another account alone. Then its cluster is unknown.
+        let key = file.read_api_key(&self.read_key).ok().flatten();
+        let authority = key.as_deref().and_then(authority_in);
+        authority.is_some_and(|it| !own.contains(&it))
     }
 }
 
@@ -196,6 +250,9 @@ pub struct ClientSettings {
     api_key: Option<ApiKey>,
     api_key_file: Option<PathBuf>,
     zone: Option<String>,
+    zone_origin: Option<Origin>,
+    is_zone_optional: bool,
+    is_of_operator: bool,
     discovery: Option<bool>,
     requires_tls: bool,
     is_tls_noted: bool,
@@ -247,6 +304,31 @@ impl ClientSettings {
         self.zone.as_deref()
     }
 
+    /// Where the zone comes from. `None` if no source has one.
+    pub const fn zone_origin(&self) -> Option<&Origin> {
+        self.zone_origin.as_ref()
+    }
+
+    /// Whether the client uses the zone `default` if its server runs with `--dev` and lacks
+    /// [`Self::zone`]: that comes from a file, and the addresses are on loopback and not in that file.
+    pub const fn is_zone_optional(&self) -> bool {
+        self.is_zone_optional
+    }
+
+    /// The warning for a server with `--dev` that lacks an optional zone.
+    pub(crate) fn dev_zone_warning(&self) -> Option<String> {
+        let zone = self.zone().filter(|_| self.is_zone_optional)?;
+        let file = self.zone_origin()?.file()?.display();
+        Some(format!(
+            "the server runs with --dev and lacks the zone {zone} of {file}, so this client uses the zone default. Set TENURE_ZONE to choose the zone"
+        ))
+    }
+
+    /// Whether a source has named the cluster.
+    pub(crate) const fn has_cluster(&self) -> bool {
+        self.addresses_origin.is_some() || self.is_of_operator
+    }
+
     /// Whether the client may use addresses that servers tell it.
     pub const fn discovery(&self) -> Option<bool> {
         self.discovery
@@ -267,7 +349,14 @@ impl ClientSettings {
         &self.warnings
     }
 
-    /// Takes the settings that are still missing from a source.
+    fn add_zone(&mut self, layer: &Layer) {
+        if self.zone.is_none() && layer.zone.is_some() {
+            self.zone.clone_from(&layer.zone);
+            self.zone_origin = Some(layer.origin.clone());
+        }
+    }
+
+    /// Takes the settings that are still missing from a source, except for the zone.
     fn add(&mut self, layer: &Layer, read_key: &KeyReader) -> io::Result<()> {
         if self.addresses_origin.is_none() && !layer.addresses.is_empty() {
             self.addresses = layer.addresses.clone();
@@ -281,14 +370,13 @@ impl ClientSettings {
             self.api_key = layer.read_api_key(read_key)?.map(ApiKey);
             self.api_key_file = layer.api_key.as_ref().and_then(ApiKeySetting::regular_file);
         }
-        self.zone = self.zone.take().or_else(|| layer.zone.clone());
         self.discovery = self.discovery.or(layer.discovery);
         Ok(())
     }
 
-    /// Like [`Self::add`], unless the file is about another cluster.
+    /// Like [`Self::add`], unless the file is about another cluster, or may be so because it does not list
+    /// a loopback address that is in use.
     fn add_file(&mut self, file: &Layer, read_key: &KeyReader) -> io::Result<()> {
-        self.warnings.extend_from_slice(&file.warnings);
         let has_tls = file.addresses.all().any(|it| Options::is_https(it));
         let is_local_elsewhere = self.addresses.has_loopback_outside(&file.addresses);
         let Some(own_key) = self.api_key().map(str::to_owned) else {
@@ -319,21 +407,6 @@ impl ClientSettings {
         Ok(())
     }
 
-    /// A lock in the wrong zone excludes no other holder.
-    fn warn_of_skipped_zone(&mut self, file: &Layer) {
-        let is_skipped =
-            self.zone.is_none() && !self.addresses.has_loopback_outside(&file.addresses);
-        if let (Origin::Login(path) | Origin::Machine(path), Some(zone)) =
-            (&file.origin, &file.zone)
-            && is_skipped
-        {
-            self.warnings.push(format!(
-                "{} is skipped, because its API key is of another cluster: its zone {zone} does not apply. Set TENURE_ZONE to choose the zone",
-                path.display()
-            ));
-        }
-    }
-
     fn lacks_something_of(&self, layer: &Layer) -> bool {
         self.addresses_origin.is_none() && !layer.addresses.is_empty()
             || self.addresses.endpoints.is_empty()
@@ -341,7 +414,6 @@ impl ClientSettings {
                     .addresses
                     .endpoints_at_hosts_of(&self.addresses)
                     .is_empty()
-            || self.zone.is_none() && layer.zone.is_some()
             || self.discovery.is_none() && layer.discovery.is_some()
     }
 }

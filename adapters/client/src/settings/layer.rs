@@ -22,6 +22,8 @@ const SETTINGS: [(&str, &str); 5] = [
     ("discovery", "TENURE_DISCOVERY"),
 ];
 
+const EMPTY_ZONE: &str = "`zone` is empty, and is ignored: write the name of a zone, or remove it";
+
 /// The addresses as the user wrote them. The two lists are one setting.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub(super) struct Addresses {
@@ -41,6 +43,10 @@ impl Addresses {
     /// Whether one of these is on loopback, and `others` lacks it, as with a server for a test.
     pub(super) fn has_loopback_outside(&self, others: &Self) -> bool {
         self.parsed().any(|it| it.is_loopback() && !others.has(&it))
+    }
+
+    pub(super) fn are_all_loopback(&self) -> bool {
+        self.parsed().all(|it| it.is_loopback())
     }
 
     /// Whether there are addresses, and `others` has them all.
@@ -163,13 +169,24 @@ impl Layer {
             "api_key" => self.api_key = ApiKeySetting::parse(text()?, folder),
             "zone" => {
                 let zone = trim_pasted_value(text()?);
-                self.zone = (!zone.is_empty()).then(|| zone.to_owned());
+                match zone.is_empty() {
+                    true => self.warnings.push(EMPTY_ZONE.to_owned()),
+                    false => self.zone = Some(zone.to_owned()),
+                }
             }
             "discovery" => {
-                let is_on = value.as_bool().or_else(|| parse_bool(value.as_str()?));
+                let is_on = match value {
+                    Value::Integer(number) => parse_bool(&number.to_string()),
+                    _ => value.as_bool().or_else(|| parse_bool(value.as_str()?)),
+                };
                 self.discovery = Some(is_on.ok_or("write true or false")?);
             }
             _ => {
+                if let Some(setting) = setting_inside(value) {
+                    return Err(format!(
+                        "`{setting}` is inside a table: write it without a prefix, and above any [header]"
+                    ));
+                }
                 let name = if may_be_secret(name) { "…" } else { name };
                 let known = SETTINGS.map(|(name, _)| name).join(", ");
                 self.warnings
@@ -199,6 +216,19 @@ impl Layer {
     }
 }
 
+/// The name of a setting that is in this table, at any depth.
+fn setting_inside(value: &Value) -> Option<&str> {
+    match value {
+        Value::Array(values) => values.iter().find_map(setting_inside),
+        _ => value.as_table()?.iter().find_map(|(name, inner)| {
+            match SETTINGS.iter().any(|(known, _)| known == name) {
+                true => Some(name.as_str()),
+                false => setting_inside(inner),
+            }
+        }),
+    }
+}
+
 /// The path that begins with `~/`. No shell expands that after `@`, or in a file.
 fn in_home(path: &str) -> Option<PathBuf> {
     Some(std::env::home_dir()?.join(path.strip_prefix("~/")?))
@@ -214,7 +244,8 @@ fn parse_addresses(value: &Value) -> Result<Vec<String>, String> {
         let text = text
             .as_str()
             .ok_or(r#"write a list of strings: ["HOST:PORT"]"#)?;
-        let words = text.split([',', ' ']).map(trim_pasted_value);
+        let words = text.split(',').flat_map(str::split_whitespace);
+        let words = words.map(trim_pasted_value);
         for address in words.filter(|word| !word.is_empty()) {
             if address.starts_with("tnr_") && may_be_secret(address) {
                 return Err("an address is an API key: give that as `api_key`".to_owned());

@@ -93,19 +93,70 @@ fn each_setting_comes_from_the_first_source_that_has_it() {
 }
 
 #[test]
-fn a_file_about_another_cluster_is_skipped_as_a_whole() {
+fn a_loopback_address_outside_of_a_file_gets_its_zone_and_not_its_key() {
     let files = Machine::new(&login("endpoints = ['127.0.0.1:7001']"), "");
-    for (variable, is_used) in [
-        (("API_KEY", SAME_CLUSTER), true),
-        (("API_KEY", OTHER_CLUSTER), false),
-        (("ENDPOINTS", "127.0.0.1:7001"), true),
-        (("URLS", "http://127.0.0.1:7000"), true),
-        (("ENDPOINTS", "elsewhere"), true),
-        (("ENDPOINTS", "elsewhere,127.0.0.1:7011"), false),
+    for (name, addresses, has_key, is_optional) in [
+        ("ENDPOINTS", "127.0.0.1:7001", true, false),
+        ("URLS", "http://127.0.0.1:7000", true, false),
+        ("ENDPOINTS", "elsewhere", true, false),
+        ("ENDPOINTS", "elsewhere\t127.0.0.1:7011", false, false),
+        ("ENDPOINTS", "localhost:7001", false, true),
     ] {
-        let settings = files.read(&[variable]);
-        assert_eq!(settings.zone().is_some(), is_used, "{variable:?}");
-        assert!(is_used || settings.api_key() != Some(KEY), "{variable:?}");
+        let settings = files.read(&[(name, addresses), ("ZONE", " ")]);
+        assert_eq!(settings.zone(), Some("mine"), "{addresses}");
+        assert_eq!(settings.api_key().is_some(), has_key, "{addresses}");
+        assert_eq!(settings.is_zone_optional(), is_optional, "{addresses}");
+    }
+    let chosen = files.read(&[("ENDPOINTS", "localhost:7001"), ("ZONE", "mine")]);
+    assert!(!chosen.is_zone_optional());
+}
+
+#[test]
+fn an_operator_takes_only_the_zone_of_a_file_about_its_cluster() {
+    let files = Machine::new(&login("endpoints = 'a'"), "");
+    let read = |key| {
+        let authority = authority_in_api_key(key).expect("it is a key").to_string();
+        let sources = files.sources(&[]).endpoints(&["b".into()]);
+        let settings = sources.for_operator(vec![authority]).read();
+        settings.expect("they are valid")
+    };
+    assert_eq!(read(SAME_CLUSTER).zone(), Some("mine"));
+    assert_eq!(read(SAME_CLUSTER).api_key(), None);
+    assert_eq!(read(OTHER_CLUSTER).zone(), None);
+    assert!(read(OTHER_CLUSTER).warnings()[0].contains("its zone mine does not apply"));
+}
+
+/// A folder in place of the file is unreadable also for root.
+#[test]
+fn an_unreadable_file_is_an_error_unless_the_addresses_and_the_zone_are_known() {
+    for name in ["tenure/client.toml", "machine.toml"] {
+        let files = Machine::new("", "");
+        let path = files.0.path().join(name);
+        std::fs::remove_file(&path).expect("it is there");
+        std::fs::create_dir(&path).expect("there is room");
+        let addresses = ("ENDPOINTS", "a");
+        let zone = ("ZONE", "z");
+        assert!(files.error(&[addresses]).contains(name));
+        assert!(files.error(&[zone]).contains(name));
+        assert_eq!(files.read(&[addresses, zone]).warnings(), [""; 0]);
+    }
+}
+
+#[test]
+fn a_setting_inside_a_table_is_an_error_and_anything_unknown_gets_a_warning() {
+    for text in [
+        "[default]\nzone = 'a'",
+        "default.zone = 'a'",
+        "[[a.b]]\nurls = 'a'",
+    ] {
+        let error = Machine::new("", text).error(&[]);
+        assert!(error.contains("is inside a table"), "{error}");
+    }
+    for text in ["[default]\ncolour = 'a'", "patience = 30", "zone = ''"] {
+        let settings = Machine::new(text, "zone = 'all'\ndiscovery = 0").read(&[]);
+        assert_eq!(settings.warnings().len(), 1, "{text}");
+        assert_eq!(settings.zone(), Some("all"));
+        assert_eq!(settings.discovery(), Some(false));
     }
 }
 
@@ -116,14 +167,13 @@ fn a_key_with_another_authority_keeps_the_zone_at_the_same_address_and_else_gets
     let rotated = files.read(&[key, ("URLS", "https://b:7600")]);
     assert_eq!(rotated.zone(), Some("mine"));
     assert_eq!(rotated.warnings(), [""; 0]);
-    for variables in [&[key][..], &[key, ("ENDPOINTS", "c")]] {
-        let settings = files.read(variables);
+    for addresses in ["", "c", "127.0.0.1:9000"] {
+        let settings = files.read(&[key, ("ENDPOINTS", addresses)]);
         assert_eq!(settings.zone(), None);
+        assert!(!settings.endpoints().contains(&"a:7601".to_owned()));
         assert!(settings.warnings()[0].contains("its zone mine does not apply"));
     }
-    for variable in [("ZONE", "default"), ("ENDPOINTS", "127.0.0.1:9000")] {
-        assert_eq!(files.read(&[key, variable]).warnings(), [""; 0]);
-    }
+    assert_eq!(files.read(&[key, ("ZONE", "default")]).warnings(), [""; 0]);
     let with_zone = files.sources(&[key]).has_zone(true).read();
     assert_eq!(with_zone.expect("they are valid").warnings(), [""; 0]);
 }
