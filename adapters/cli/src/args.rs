@@ -7,6 +7,7 @@ use rustix::process::Pid;
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
+use tenure_client::settings::is_blank;
 use tenure_client::{Key, Order, Selector, Tags};
 use tenure_core::base::limits::TTL_MS_MAX;
 use tenure_core::base::value_parsers::trim_pasted_value;
@@ -22,9 +23,9 @@ pub(crate) use lock_request::{
     ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs, NewestArgs, NewestRun,
 };
 pub(crate) use parsers::{
-    parse_duration, parse_endpoint, parse_http_address, parse_lock_name, parse_lock_prefix,
-    parse_lock_with_mode, parse_number, parse_owner, parse_session_id, parse_token, parse_ttl,
-    path_parser,
+    EndpointList, parse_duration, parse_endpoint, parse_endpoint_list, parse_http_address,
+    parse_lock_name, parse_lock_prefix, parse_lock_with_mode, parse_number, parse_owner,
+    parse_session_id, parse_token, parse_ttl, path_parser,
 };
 pub(crate) use serve::ServeArgs;
 pub(crate) use stop_signals::StopSignal;
@@ -51,10 +52,9 @@ pub(crate) struct ServiceArgs {
         long,
         env = env_var_unless_empty("TENURE_ENDPOINTS"),
         value_name = "HOST:PORT,…",
-        value_delimiter = ',',
-        value_parser = parse_endpoint
+        value_parser = parse_endpoint_list
     )]
-    pub(crate) endpoints: Vec<String>,
+    pub(crate) endpoints: Vec<EndpointList>,
     /// Connect as an operator with all permissions. PATH is the data directory or the configuration file of a server. [env: TENURE_ROOT]
     #[arg(long, value_name = "PATH")]
     pub(crate) root: Option<PathBuf>,
@@ -71,21 +71,26 @@ pub(crate) struct ServiceArgs {
     pub(crate) patience: Option<Duration>,
 }
 
-/// The variable of an option. An empty one counts as unset, as CI systems and Compose files set them.
+/// The variable of an option. An empty or blank one counts as unset.
 pub(crate) fn env_var_unless_empty(variable: &'static str) -> Option<&'static str> {
-    let is_empty = std::env::var_os(variable).is_some_and(|value| value.is_empty());
+    let is_empty = std::env::var_os(variable).is_some_and(|value| is_blank(&value));
     (!is_empty).then_some(variable)
 }
 
 /// The path of `--root`, or else that of `TENURE_ROOT`. An API key in the environment goes before
 /// that variable, so that a user's command never runs as an operator by accident.
 pub(crate) fn resolve_root_path(flag: Option<PathBuf>) -> Option<PathBuf> {
-    let variable = |name| std::env::var_os(name).filter(|value| !value.is_empty());
+    let variable = |name| std::env::var_os(name).filter(|value| !is_blank(value));
     let path = variable("TENURE_ROOT").filter(|_| variable("TENURE_API_KEY").is_none());
     flag.or(path.map(PathBuf::from))
 }
 
 impl ServiceArgs {
+    /// The zone of `--zone` or its variable. An empty one counts as none.
+    pub(crate) fn given_zone(&self) -> Option<&str> {
+        self.zone.as_deref().filter(|zone| !zone.is_empty())
+    }
+
     /// How long to look for a server that answers.
     pub(crate) fn timeout(&self) -> Duration {
         self.patience.unwrap_or(Duration::from_secs(10))

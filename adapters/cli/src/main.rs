@@ -14,12 +14,14 @@ mod connect;
 mod output;
 mod signals;
 
+use args::EndpointList;
 use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 use commands::command_line_parser::ambiguous_arguments;
 use commands::{Cli, CliCommand, run};
 use output::exit::{Code, Exit};
+use output::suggested_commands::CLUSTER_WIDE;
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
@@ -65,9 +67,7 @@ fn main() -> ExitCode {
     );
     let explicit = endpoints_from_args(&words);
     let begun = match &explicit {
-        Some(explicit) if !has_file => {
-            connect::credentials::init(root.as_deref(), explicit, has_zone_option(&words))
-        }
+        Some(explicit) if !has_file => init_credentials(root.as_deref(), explicit, &words),
         _ => Ok(()),
     };
     let done = begun.and_then(|()| {
@@ -116,9 +116,35 @@ fn innermost_matches(mut words: &ArgMatches) -> &ArgMatches {
     words
 }
 
-fn has_zone_option(words: &ArgMatches) -> bool {
+fn init_credentials(
+    root: Option<&Path>,
+    explicit: &[String],
+    words: &ArgMatches,
+) -> Result<(), Exit> {
     let zone = innermost_matches(words).try_get_one::<String>("zone");
-    matches!(zone, Ok(Some(_)))
+    let has_zone = matches!(zone, Ok(Some(zone)) if !zone.is_empty());
+    match connect::credentials::init(root, explicit, has_zone || !concerns_zone(words)) {
+        // A broken file of clients must not prevent the check of the servers.
+        Err(exit) if root.is_some() && words.subcommand_name() == Some("doctor") => {
+            connect::credentials::init(root, explicit, true)?;
+            output::server_log::print_warning(&exit.message);
+            Ok(())
+        }
+        done => done,
+    }
+}
+
+/// Whether the zone makes a difference to the command.
+fn concerns_zone(words: &ArgMatches) -> bool {
+    match words.subcommand_name().unwrap_or_default() {
+        "user" => {
+            let values = |id| innermost_matches(words).try_get_many::<String>(id).ok()?;
+            let mut rights = ["allow", "right"].into_iter().filter_map(values).flatten();
+            rights.any(|right| commands::admin::user::is_right_in_zone(right))
+        }
+        "bench" | "group" => false,
+        command => !CLUSTER_WIDE.contains(&command),
+    }
 }
 
 /// The addresses that the user gave. None if the command takes none.
@@ -130,8 +156,8 @@ fn endpoints_from_args(mut words: &ArgMatches) -> Option<Vec<String>> {
     // The matches tell only in a debug build whether the command has this option.
     let mut options = command.get_arguments();
     options.find(|option| option.get_id() == "endpoints")?;
-    let values = words.try_get_many::<String>("endpoints").ok()?;
-    Some(values.into_iter().flatten().cloned().collect())
+    let values = words.try_get_many::<EndpointList>("endpoints").ok()?;
+    Some(EndpointList::flatten(values.into_iter().flatten()))
 }
 
 fn log_exit_and_return_code(exit: &Exit) -> ExitCode {

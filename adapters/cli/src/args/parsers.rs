@@ -97,16 +97,37 @@ pub(crate) fn parse_endpoint(text: &str) -> Result<String, String> {
     })
 }
 
+/// The addresses in one value of `--endpoints`.
+#[derive(Clone, Debug)]
+pub(crate) struct EndpointList(Vec<String>);
+
+impl EndpointList {
+    /// The addresses of all values.
+    pub(crate) fn flatten<'a>(lists: impl IntoIterator<Item = &'a Self>) -> Vec<String> {
+        lists.into_iter().flat_map(|it| it.0.clone()).collect()
+    }
+}
+
+/// Parses at least one address. Commas or spaces separate them.
+pub(crate) fn parse_endpoint_list(text: &str) -> Result<EndpointList, String> {
+    let words = text.split(',').flat_map(str::split_whitespace);
+    let mut words = Vec::from_iter(words.filter(|word| !trim_pasted_value(word).is_empty()));
+    if words.is_empty() {
+        words.push(text);
+    }
+    let addresses = words.into_iter().map(parse_endpoint);
+    addresses.collect::<Result<_, _>>().map(EndpointList)
+}
+
 /// Parses the address of a server for HTTP.
 pub(crate) fn parse_http_address(text: &str) -> Result<Address, String> {
     let address = Address::parse(trim_pasted_value(text));
     address.map_err(|error| format!("{error}; write HOST:PORT, the port for HTTP: 127.0.0.1:7600"))
 }
 
-/// Parses the name of a zone. An empty one means the default.
+/// Parses the name of a zone, which may be empty.
 pub(crate) fn parse_zone(text: &str) -> Result<String, String> {
-    let name = trim_pasted_value(text);
-    Ok(if name.is_empty() { "default" } else { name }.to_owned())
+    Ok(trim_pasted_value(text).to_owned())
 }
 
 /// Parses the name of a lock. A name that is probably a mistake is accepted only in quotes.

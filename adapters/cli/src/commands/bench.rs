@@ -21,7 +21,7 @@ mod tls_overhead;
 mod waiter_listener_load;
 mod warm_up;
 
-use crate::args::parse_endpoint;
+use crate::args::{EndpointList, parse_endpoint_list};
 use crate::connect::credentials;
 use crate::output::exit::{Code, Exit};
 use clap::builder::RangedU64ValueParser;
@@ -132,8 +132,8 @@ pub(crate) struct BenchArgs {
           value_parser = clap::value_parser!(u16).range(1..=9))]
     pub(crate) servers: u16,
     /// Use these running servers: their addresses for native clients, or with --http for HTTP.
-    #[arg(long, value_name = "HOST:PORT", value_delimiter = ',', conflicts_with_all = ["servers", "data"], value_parser = parse_endpoint)]
-    pub(crate) endpoints: Vec<String>,
+    #[arg(long, value_name = "HOST:PORT", conflicts_with_all = ["servers", "data"], value_parser = parse_endpoint_list)]
+    pub(crate) endpoints: Vec<EndpointList>,
     /// Number of clients, each with one request at a time.
     #[arg(long, value_name = "N", default_value_t = 64,
           value_parser = clap::value_parser!(u32).range(1..=10_000))]
@@ -257,19 +257,20 @@ async fn run_chosen_bench(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exi
 
 async fn measure_throughput(bench: &BenchArgs) -> Result<RunReport, Exit> {
     let speaks = ClientProtocol::from_args(bench);
-    let (servers, counted, cold_start) = if bench.endpoints.is_empty() {
+    let endpoints = EndpointList::flatten(&bench.endpoints);
+    let (servers, counted, cold_start) = if endpoints.is_empty() {
         let own = LocalCluster::start(bench).await?;
         let counted = measure_own_servers(bench, speaks, &own, "").await?;
         (own.server_count(), counted, Some(own.cold_start))
     } else {
         let target = Target {
             protocol: speaks,
-            endpoints: resolve_endpoints(&bench.endpoints).await?,
+            endpoints: resolve_endpoints(&endpoints).await?,
             dialer: credentials::dialer().clone(),
             api_key: ApiKey(credentials::api_key().unwrap_or_default()),
         };
         let counted = measure_target(bench, target, None, "").await?;
-        (bench.endpoints.len(), counted, None)
+        (endpoints.len(), counted, None)
     };
     Ok(RunReport {
         servers,

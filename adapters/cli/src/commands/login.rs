@@ -103,7 +103,8 @@ fn settings_for(api_key: &str, addresses: &[String]) -> ClientSettings {
     if authority_in_api_key(api_key).is_none() {
         return ClientSettings::default();
     }
-    let settings = saved_login::sources().ok().and_then(read);
+    let sources = saved_login::sources().ok();
+    let settings = sources.and_then(|it| read(it.has_zone(true)));
     settings
         .or_else(|| read(Sources::of_process().without_user()))
         .unwrap_or_default()

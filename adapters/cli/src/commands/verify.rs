@@ -1,6 +1,8 @@
 //! `verify`: checks for a storage system whether a grant is still valid.
 
-use crate::args::{ServiceOutputArgs, parse_lock_name, parse_number, parse_owner, parse_token};
+use crate::args::{
+    ServiceArgs, ServiceOutputArgs, parse_lock_name, parse_number, parse_owner, parse_token,
+};
 use crate::connect::http::{self, percent_encode};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
@@ -8,7 +10,7 @@ use crate::output::print::{OutputFormat, print_line};
 use crate::output::response_reader::{safe_json_text, str_or_empty};
 use clap::Args;
 use serde_json::Value;
-use tenure_client::Key;
+use tenure_client::{Key, codes};
 use tenure_core::base::token::TokenText;
 
 /// The arguments of `verify`.
@@ -41,11 +43,9 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
         (None, None, Some(token)) => ("token", token.to_string()),
         (None, fence, _) => ("fence", fence.unwrap_or_default().to_string()),
     };
-    let path = format!("locks/{}:verify", percent_encode(&verify.name.to_string()));
-    let path = http::zone_path(&verify.view.service, &path);
     let mut form = vec![(grant.0, grant.1.as_str())];
     form.extend(verify.receipt.then_some(("receipt", "true")));
-    let verdict = http::post(&verify.view.service, &path, &form).await?;
+    let verdict = request_verdict(&verify.view.service, &verify.name, &form).await?;
     match (verdict["held"] == true, verify.view.output) {
         (_, OutputFormat::Json) => print_line(&verdict)?,
         (true, OutputFormat::Table) if verify.receipt => {
@@ -67,6 +67,32 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
     };
     let message = format!("{} is not held {grant}: {now}", verify.name);
     Err(Exit::refused(message))
+}
+
+/// Sends the name in the query, since a proxy may rewrite a path. Servers before version 0.4.0 take it
+/// only in the path.
+async fn request_verdict(
+    service: &ServiceArgs,
+    name: &Key,
+    form: &[(&str, &str)],
+) -> Result<Value, Exit> {
+    let name = name.to_string();
+    let escaped = percent_encode(&name);
+    let locks = http::zone_path(service, "locks").await;
+    let refusal = format!("({})", codes::UNKNOWN_FIELD.name);
+    match http::post(service, &format!("{locks}/-:verify?name={escaped}"), form).await {
+        Err(exit) if exit.message.ends_with(&refusal) => {}
+        verdict => return verdict,
+    }
+    let verdict = http::post(service, &format!("{locks}/{escaped}:verify"), form).await?;
+    let separators = |name: &str| name.matches(['/', '.']).count();
+    match separators(str_or_empty(&verdict["lock"])) < separators(&name) {
+        false => Ok(verdict),
+        true => Err(Exit::refused(format!(
+            "a proxy has changed the name {name} to {}: upgrade the servers, or let the proxy pass paths on unchanged",
+            safe_json_text(&verdict["lock"])
+        ))),
+    }
 }
 
 fn format_held_grant(verdict: &Value) -> String {

@@ -9,7 +9,8 @@ use crate::output::exit::Exit;
 use crate::output::lock_fields::{format_lock_name, format_prefix};
 use crate::output::print::{OutputFormat, print_line};
 use clap::Args;
-use tenure_client::{ClientRequest, Key, LockView, Tags, Version};
+use tenure_client::{Client, ClientRequest, Key, LockView, Tags, Version};
+use tenure_server::console::shell_quote;
 
 /// The arguments of `write`.
 #[derive(Debug, Args)]
@@ -86,7 +87,24 @@ async fn taint_prefix(write: &WriteArgs, prefix: &str, taints: &Tags) -> Result<
     }
     let before = tainted_prefixes::find_overlapping(&client, prefix, false).await?;
     client.taint_prefix(prefix, taints.clone()).await?;
+    if taints.is_empty() {
+        warn_of_tainted_namesake(&client, &write.name.lock).await;
+    }
     print_line(describe_prefix_change(prefix, taints, &before).join("\n"))
+}
+
+/// Warns if the one lock whose name ends with `*` has taints, which a write on the prefix leaves.
+async fn warn_of_tainted_namesake(client: &Client, lock: &Key) {
+    let seen = client.inspect(lock.clone()).await.ok();
+    let card = seen.and_then(|seen| seen.value.card);
+    if let Some(card) = card.filter(|it| !it.taints.is_empty()) {
+        let name = lock.in_quotes();
+        eprintln!(
+            "tenure: warning: the one lock named {name} stays tainted with {}; to remove that: tenure write {} --taints ''",
+            terminal_safe_text(card.taints.to_string()),
+            shell_quote::quote(&name)
+        );
+    }
 }
 
 /// What a write of the taints of a prefix has changed, and which overlapping prefixes stay tainted.

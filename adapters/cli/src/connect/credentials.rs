@@ -36,10 +36,10 @@ struct Credentials {
 /// Chooses the identity of this process. With `root` it is an operator who can read the servers'
 /// token key. Otherwise it is the user of an API key, from the environment or from a file of
 /// settings, if there is one. `explicit` has the addresses that the user gave, and `has_zone` tells
-/// whether they gave a zone.
+/// whether they gave a zone, or the command needs none.
 pub(crate) fn init(root: Option<&Path>, explicit: &[String], has_zone: bool) -> Result<(), Exit> {
     let access = match root {
-        Some(root) => root_credentials(root, explicit)?,
+        Some(root) => root_credentials(root, explicit, has_zone)?,
         None => user_credentials(read_user_settings(explicit, has_zone)?),
     };
     for warning in access.settings.warnings() {
@@ -63,7 +63,7 @@ pub(crate) fn init_from_invitation(invitation: &str) {
     }
 }
 
-fn root_credentials(root: &Path, explicit: &[String]) -> Result<Credentials, Exit> {
+fn root_credentials(root: &Path, explicit: &[String], has_zone: bool) -> Result<Credentials, Exit> {
     let about = Exit::with_subject(Code::Config, format!("--root {}", root.display()));
     let opened = RootAccess::open(root).and_then(|opened| {
         // The default endpoints may belong to another cluster.
@@ -74,9 +74,18 @@ fn root_credentials(root: &Path, explicit: &[String]) -> Result<Credentials, Exi
     });
     let opened = opened.map_err(about)?;
     let members = Vec::from_iter(opened.members.into_iter().map(|member| member.client));
-    let settings = Sources::of_process().without_user().endpoints(&members);
+    let addresses = match explicit.is_empty() {
+        true => members,
+        false => endpoints(explicit),
+    };
+    let sources = Sources::of_process().for_operator(opened.authorities.clone());
+    let read = || sources.endpoints(&addresses).has_zone(has_zone).read();
+    // A keeper stays in the zone of its wrapper.
+    let settings = notes::settings().map_or_else(read, Ok);
+    let settings = settings.map_err(Exit::config)?;
+    notes::set_settings(&settings);
     Ok(Credentials {
-        settings: settings.read().map_err(Exit::config)?,
+        settings,
         dialer: opened.dialer,
         is_root: true,
         cluster: opened.cluster,
@@ -204,12 +213,7 @@ pub(crate) fn apply_to_options(options: Options) -> Options {
         .api_key(access.settings.api_key().unwrap_or_default())
         .or_settings(&access.settings)
         .on_members(on_members)
-        .on_warning(|text| {
-            // The data directory of an operator names the cluster.
-            if !is_root_operator() {
-                notes::warn_once(text);
-            }
-        });
+        .on_warning(notes::warn_once);
     match &access.api_key_file {
         Some(file) => options.api_key_file(file),
         None => options,

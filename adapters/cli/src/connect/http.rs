@@ -33,8 +33,9 @@ const STALE_READ_TIMEOUT: Duration = Duration::from_secs(4);
 const DOWNLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The path of a resource in the zone.
-pub(crate) fn zone_path(service: &ServiceArgs, path: &str) -> String {
-    format!("/v1/zones/{}/{path}", percent_encode(service.zone()))
+pub(crate) async fn zone_path(service: &ServiceArgs, path: &str) -> String {
+    let zone = service.settled_zone().await;
+    format!("/v1/zones/{}/{path}", percent_encode(&zone))
 }
 
 /// Sends a request to a server that answers, within the patience of the service.
@@ -399,7 +400,8 @@ async fn send_with_failover(
 /// Whether a request may be sent again although a server may have executed it.
 fn is_safe_to_retry(request: &HttpRequest<'_>) -> bool {
     let harmless = [":verify", ":transfer-leader", ":confirm"];
-    let is_harmless = harmless.iter().any(|verb| request.path.ends_with(verb));
+    let path = request.path.split('?').next().unwrap_or_default();
+    let is_harmless = harmless.iter().any(|verb| path.ends_with(verb));
     request.method == "GET" || is_harmless || request.expect.is_some()
 }
 
@@ -461,7 +463,7 @@ mod tests {
         let cases = [
             (post("/v1/users/ci:key", None), Some(Code::NoService)),
             (post("/v1/members/2:drain", Some(7)), None),
-            (post("/v1/locks/a:verify", None), None),
+            (post("/v1/locks/-:verify?name=a", None), None),
             (HttpRequest::get("/v1/config"), None),
         ];
         for (request, expected) in cases {

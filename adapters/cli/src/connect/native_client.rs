@@ -1,6 +1,6 @@
 //! Makes the native client of a command from its options.
 
-use crate::args::{ServiceArgs, resolve_root_path};
+use crate::args::{EndpointList, ServiceArgs, resolve_root_path};
 use crate::connect::{credentials, notes};
 use crate::output::exit::Exit;
 use std::io::IsTerminal as _;
@@ -26,20 +26,33 @@ impl ServiceArgs {
     pub(crate) fn init_credentials(&self) -> Result<(), Exit> {
         credentials::init(
             resolve_root_path(self.root.clone()).as_deref(),
-            &self.endpoints,
-            self.zone.is_some(),
+            &EndpointList::flatten(&self.endpoints),
+            self.given_zone().is_some(),
         )
     }
 
     /// The native endpoints of the servers: those that the user gave, or else known ones.
     pub(crate) fn endpoints(&self) -> Vec<String> {
-        credentials::endpoints(&self.endpoints)
+        credentials::endpoints(&EndpointList::flatten(&self.endpoints))
     }
 
     /// The zone that the user gave, or else that of the settings.
     pub(crate) fn zone(&self) -> &str {
-        let zone = self.zone.as_deref().or(credentials::settings().zone());
+        let zone = self.given_zone().or(credentials::settings().zone());
         zone.unwrap_or("default")
+    }
+
+    /// The zone for requests over HTTP. It is that of a native client, which leaves an optional zone
+    /// if a server with `--dev` lacks it.
+    pub(crate) async fn settled_zone(&self) -> String {
+        if self.given_zone().is_none()
+            && credentials::settings().is_zone_optional()
+            && let Ok(client) = connect_client(self)
+        {
+            drop(client.servers().await); // the request itself reports an outage
+            return client.zone();
+        }
+        self.zone().to_owned()
     }
 }
 
@@ -55,7 +68,7 @@ pub(crate) fn client_options(service: &ServiceArgs, key: Option<&PrivateKey>) ->
     let options = Options::new(service.endpoints())
         .patience(service.timeout())
         .refusals(service.patience.unwrap_or(REFUSED_TIMEOUT))
-        .zone(service.zone())
+        .zone(service.given_zone().unwrap_or_default())
         .trace(TraceId::of_traceparent(&traceparent).unwrap_or_default());
     let options = match notes::members() {
         Some(members) => options.known_members(members),

@@ -224,7 +224,8 @@ async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<Cluster
 
 async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
     let options = credentials::apply_to_options(Options::new([endpoint]).patience(TIMEOUT));
-    let client = Client::connect(options).map_err(|error| error.to_string())?;
+    // The zone of the settings may not exist yet.
+    let client = Client::connect(options.zone("")).map_err(|error| error.to_string())?;
     let servers = client.servers().await;
     servers.map_err(|error| match error.is_no_service() {
         true => "accepts connections but does not answer: its process hangs, or it is not a Tenure server"

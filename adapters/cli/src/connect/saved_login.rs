@@ -100,7 +100,8 @@ impl SavedLogin {
         let mut others: Table = text.parse().ok()?;
         let mut take = |name| match others.remove(name) {
             Some(Value::String(text)) => {
-                Some(text.split(',').map(|it| it.trim().to_owned()).collect())
+                let words = text.split(',').flat_map(str::split_whitespace);
+                Some(words.map(str::to_owned).collect())
             }
             Some(list) => list.try_into().ok(),
             None => Some(Vec::new()),

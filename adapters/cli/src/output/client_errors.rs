@@ -50,6 +50,7 @@ fn refusal_error(error: &Error) -> Exit {
     let message = match error {
         _ if error.is(codes::BAD_PROOF) => format!("{error}: {NOT_OF_THIS_LOCK}"),
         _ if error.is(codes::CANCELLED) => CANCELLED.to_owned(),
+        _ if error.is(codes::INVALID_COMMAND) => SERVER_TOO_OLD.to_owned(),
         _ if error.is(codes::UNKNOWN_ZONE) => {
             format!("{error}: {}", suggested_commands::unknown_zone_advice())
         }
@@ -81,6 +82,10 @@ pub(crate) fn tolerate_outage(error: &Error) -> Result<(), Exit> {
 /// The server's text also describes how HTTP clients lose a ticket.
 const CANCELLED: &str = "the wait was cancelled by a user, or because this client was cut off; run the command again to queue anew (cancelled)";
 
+/// An old server's own text has only the number of the command.
+const SERVER_TOO_OLD: &str =
+    "some servers run a version without this feature: upgrade them first (invalid-command)";
+
 const NOT_OF_THIS_LOCK: &str = "the token belongs to another lock or to another --key. If several locks were taken together and have ended, name the first that `tenure acquire` printed";
 
 /// Refusals of a claim that mean "not available now", as a closed zone and a full quota do for any
@@ -101,10 +106,32 @@ const UNAVAILABLE: [codes::Code; 11] = [
 ];
 
 /// Refusals of arguments that only a server can recognize as invalid.
-const USAGE: [codes::Code; 5] = [
+const USAGE: [codes::Code; 6] = [
     codes::INVALID,
+    codes::INVALID_COMMAND,
     codes::INVALID_COMMAND_BODY,
     codes::BAD_VALUE,
     codes::TOO_LONG,
     codes::UNKNOWN_ZONE,
 ];
+
+#[cfg(test)]
+mod tests {
+    use super::{Code, Error, Failed, codes, not_acquired_error};
+    use tenure_client::Rejection;
+
+    #[test]
+    fn a_server_that_does_not_know_a_command_must_be_upgraded() {
+        let exit = not_acquired_error(&Error::Failed(Failed::Rejected(Rejection {
+            code: codes::INVALID_COMMAND.number,
+            retryable: false,
+            outcome: codes::INVALID_COMMAND.outcome,
+            hard: false,
+            text: "0x7048: this server does not know the command".to_owned(),
+            by: Vec::new(),
+            slot: None,
+        })));
+        assert_eq!(exit.code, Code::Usage);
+        assert!(exit.message.contains("upgrade them first"), "{exit}");
+    }
+}

@@ -16,7 +16,7 @@ const PROGRAM: &str = "tenure ";
 /// The flags that select the cluster, the user and the zone.
 const INHERITED: [&str; 3] = ["--endpoints", "--root", "--zone"];
 /// The commands on which `--zone` has no effect.
-const CLUSTER_WIDE: [&str; 5] = ["config", "member", "snapshot", "token-key", "zone"];
+pub(crate) const CLUSTER_WIDE: [&str; 5] = ["config", "member", "snapshot", "token-key", "zone"];
 /// The texts that end a command, outside of quotes.
 const ENDS: [&str; 8] = ["`", "\n", "; ", ", ", ". ", ": ", " (", " -- "];
 
@@ -71,7 +71,7 @@ pub(crate) fn remember_default_zone(zone: &str) {
 pub(crate) fn unknown_zone_advice() -> String {
     let flag = remembered_flags()
         .iter()
-        .find(|(name, _)| *name == "--zone");
+        .find(|(name, zone)| *name == "--zone" && !zone.is_empty());
     let zone = flag.map(|(_, zone)| zone.clone());
     let zone = zone.or_else(|| DEFAULT_ZONE.get().cloned());
     let zone = zone.unwrap_or_default();
@@ -85,6 +85,11 @@ pub(crate) fn unknown_zone_advice() -> String {
     format!(
         "`tenure zone ls` lists the zones, and `tenure zone {zone} locks=none` creates this one"
     )
+}
+
+/// Whether the user has typed `--endpoints`, `--root` or `--zone`.
+pub(crate) fn has_flag(flag: &str) -> bool {
+    remembered_flags().iter().any(|(name, _)| *name == flag)
 }
 
 fn remembered_flags() -> &'static [Flag] {

@@ -126,6 +126,10 @@ fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
             );
         }
         let warning = in_script(&service, line);
+        if line.contains(" -q") {
+            assert_eq!(warning, "", "{line}");
+            continue;
+        }
         assert!(
             warning.starts_with("tenure: warning: "),
             "{line}: {warning}"
@@ -146,7 +150,7 @@ fn each_ambiguous_line_is_reported_with_a_working_spelling_of_both_readings() {
 #[test]
 fn a_script_with_a_terminal_gets_only_a_warning() {
     let service = Service::start();
-    let line = "tenure lock pr:123 -- true hunter2";
+    let line = "tenure lock shared:123 -- true hunter2";
     for script in [
         format!("sh -c '{line}; exit'"),
         format!("sh -c 'exec {line}'"),
@@ -156,6 +160,15 @@ fn a_script_with_a_terminal_gets_only_a_warning() {
         let screen = at_terminal(&service, &script, 0);
         assert!(screen.contains("warning"), "{script}: {screen}");
         assert!(!screen.contains("hunter2"), "{script}: {screen}");
+    }
+}
+
+#[test]
+fn the_short_name_of_a_mode_is_an_ordinary_prefix() {
+    let service = Service::start();
+    for name in ["pr:123", "ex:ports"] {
+        let line = format!("tenure lock {name} -- true");
+        assert_eq!(in_script(&service, &line), "");
     }
 }
 
@@ -242,7 +255,7 @@ fn a_message_shows_no_token_and_in_a_script_no_command() {
 fn a_warning_in_a_script_shows_no_value_and_no_data() {
     let service = Service::start();
     for line in [
-        "tenure lock pr:123 --value hunter2 -- true",
+        "tenure lock shared:123 --value hunter2 -- true",
         "tenure write config/ --value=hunter2",
         r#"tenure push mails '{"password":"hunter2"}'"#,
     ] {

@@ -2,7 +2,7 @@
 
 use crate::runner::{RunningProcess, assert_fails, free_ports, output};
 use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::net::{Shutdown, TcpListener, TcpStream};
 use std::time::Duration;
 use tenure_tests::balancer::Balancer;
 use tenure_tests::members::Members;
@@ -127,4 +127,41 @@ fn any_address_of_a_server_or_of_its_balancer_is_enough() {
         let ran = output(&[words, &["--endpoints", &address]].concat());
         assert!(ran.status.success(), "{address}: {ran:?}");
     }
+}
+
+/// Answers like a server that takes names only in paths, behind a proxy that merges slashes.
+fn answer_as_older_server(request: &str) -> String {
+    let path = request.split(' ').nth(1).unwrap_or_default();
+    let name = path.strip_prefix("/v1/zones/default/locks/");
+    match name.and_then(|rest| rest.strip_suffix(":verify")) {
+        Some(name) => {
+            let name = name.replace("%2F", "/").replace("//", "/");
+            format!("HTTP/1.1 200 OK\r\n\r\n{{\"lock\":\"{name}\",\"held\":true}}")
+        }
+        None if path.contains("/-:verify?name=") => {
+            "HTTP/1.1 400 Bad Request\r\n\r\n{\"code\":\"unknown-field\",\"field\":\"name\"}"
+                .to_owned()
+        }
+        None => "HTTP/1.1 200 OK\r\n\r\n{}".to_owned(),
+    }
+}
+
+#[test]
+fn verify_falls_back_to_the_path_and_notices_a_changed_name() {
+    let address = format!("127.0.0.1:{}", free_ports());
+    let listener = TcpListener::bind(&address).expect("the port is free");
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let mut request = [0; 4096];
+            let length = stream.read(&mut request).unwrap_or_default();
+            let answer = answer_as_older_server(&String::from_utf8_lossy(&request[..length]));
+            drop(stream.write_all(answer.as_bytes()));
+            drop(stream.shutdown(Shutdown::Write));
+            drop(stream.read_to_end(&mut Vec::new()));
+        }
+    });
+    let verify = |name| output(&["verify", name, "--fence", "1", "--endpoints", &address]);
+    let kept = verify("a/b");
+    assert!(kept.status.success(), "{kept:?}");
+    assert_fails(&verify("a//b"), 1, &["a proxy has changed the name"]);
 }

@@ -42,3 +42,4 @@ mod webhook;
 mod webhook_receiver;
 mod work;
 mod wrapper_signals;
+mod zone_choice;

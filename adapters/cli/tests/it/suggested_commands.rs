@@ -98,6 +98,36 @@ impl SecureServer {
 }
 
 #[test]
+fn a_release_within_a_minimum_time_says_how_to_open_the_lock() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    let lock = format!("tenure lock 'a b' --try --at-least 10m {ROOT} -- printenv LOCK_TOKEN");
+    let token = succeeds(here, &lock);
+    let release = format!("tenure release 'a b' --token {token} {ROOT} 2>&1 >/dev/null");
+    let warning = succeeds(here, &release) + "\n";
+    assert!(warning.contains("stays closed for another "), "{warning}");
+    fails(here, &lock);
+    succeeds(here, suggested_command(&warning, "tenure force-unlock"));
+    assert!(succeeds(here, &release).contains("nothing was released"));
+    succeeds(here, &lock);
+}
+
+#[test]
+fn clearing_a_prefix_names_the_taints_of_the_lock_with_its_name() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    succeeds(
+        here,
+        &format!(r#"tenure write '"deploy/*"' --taints old=1 {ROOT}"#),
+    );
+    let clear = format!("tenure write 'deploy/*' --taints '' {ROOT} 2>&1 >/dev/null");
+    let warning = succeeds(here, &clear) + "\n";
+    assert!(warning.contains("stays tainted with {old="), "{warning}");
+    succeeds(here, suggested_command(&warning, "tenure write"));
+    assert_eq!(succeeds(here, &clear), "");
+}
+
+#[test]
 fn an_admin_can_paste_the_command_in_a_refusal() {
     let server = SecureServer::start();
     let here = server.folder.path();

@@ -51,7 +51,7 @@ pub(crate) async fn run(top: &TopArgs) -> Result<(), Exit> {
         addresses: http::sort_responsive_first(credentials::dialer(), &addresses, until).await,
         is_behind_balancer: None,
         may_read_servers: true,
-        locks: http::zone_path(&top.service, "locks"),
+        locks: http::zone_path(&top.service, "locks").await,
         client: connect_client(&top.service)?,
     };
     if top.once || !io::stdout().is_terminal() {

@@ -21,10 +21,11 @@ use tenure_core::config::Verb;
 use tenure_server::console::shell_quote;
 
 pub(crate) use explain_rights::explain;
-pub(crate) use permission_table::whoami;
+pub(crate) use whoami::whoami;
 
 mod explain_rights;
 mod permission_table;
+mod whoami;
 
 /// The subcommands of `user`.
 #[derive(Debug, Subcommand)]
@@ -130,6 +131,7 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             key,
             service,
         } => {
+            let zone = zone_of_rights(allow, service).await;
             let mut allow = admin
                 .then_some("admin")
                 .into_iter()
@@ -139,10 +141,10 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
                 allow
                     .next()
                     .into_iter()
-                    .flat_map(|right| right_form_fields(right, service)),
+                    .flat_map(|right| right_form_fields(right, &zone)),
             );
             issue_and_print_api_key("/v1/users", form, key, service).await?;
-            allow_extra_rights(name, allow, service).await
+            allow_extra_rights(name, allow, &zone, service).await
         }
         UserCommand::Key {
             name,
@@ -175,10 +177,22 @@ fn user_url_path(name: &str) -> String {
     format!("/v1/users/{}", percent_encode(name))
 }
 
-/// The fields for a right and its zone. Some rights apply to all zones.
-fn right_form_fields<'a>(right: &'a str, service: &'a ServiceArgs) -> Vec<(&'static str, &'a str)> {
-    let is_cluster_wide = Verb::named(right).is_some_and(Verb::is_cluster_wide);
-    let zone = (!is_cluster_wide).then_some(("zone", service.zone()));
+/// Some rights apply to all zones.
+pub(crate) fn is_right_in_zone(right: &str) -> bool {
+    !Verb::named(right).is_some_and(Verb::is_cluster_wide)
+}
+
+/// The zone of these rights. Empty if they need none.
+async fn zone_of_rights(rights: &[String], service: &ServiceArgs) -> String {
+    match rights.iter().any(|right| is_right_in_zone(right)) {
+        true => service.settled_zone().await,
+        false => String::new(),
+    }
+}
+
+/// The fields for a right and its zone.
+fn right_form_fields<'a>(right: &'a str, zone: &'a str) -> Vec<(&'static str, &'a str)> {
+    let zone = is_right_in_zone(right).then_some(("zone", zone));
     [("right", right)].into_iter().chain(zone).collect()
 }
 
@@ -188,7 +202,8 @@ async fn change_right(
     limits: &[(&str, &Option<String>)],
 ) -> Result<(), Exit> {
     let path = format!("{}:{verb}", user_url_path(&of.name));
-    let mut form = right_form_fields(&of.right, &of.service);
+    let zone = zone_of_rights(std::slice::from_ref(&of.right), &of.service).await;
+    let mut form = right_form_fields(&of.right, &zone);
     for (name, limit) in limits {
         form.extend(limit.as_deref().map(|limit| (*name, limit)));
     }
@@ -202,18 +217,13 @@ async fn change_right(
 async fn allow_extra_rights(
     name: &str,
     rights: impl Iterator<Item = &str>,
+    zone: &str,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
     let path = format!("{}:allow", user_url_path(name));
     for right in rights {
-        if let Err(mut exit) = send_config_change(
-            "POST",
-            &path,
-            right_form_fields(right, service),
-            None,
-            service,
-        )
-        .await
+        if let Err(mut exit) =
+            send_config_change("POST", &path, right_form_fields(right, zone), None, service).await
         {
             exit.message = format!(
                 "user {name} was added, but without '{}' and the permissions after it; add them with `tenure user allow`: {exit}",

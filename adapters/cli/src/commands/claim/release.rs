@@ -4,11 +4,13 @@ use crate::args::ReleaseArgs;
 use crate::commands::claim::explain::print_dry_run;
 use crate::commands::claim::grant_proof::{GrantRequest, describe_not_owned, send_with_proof};
 use crate::connect::lock_loss_reason;
+use crate::connect::native_client::connect_client;
 use crate::output::client_errors::{error_with_holders, token_request_error};
-use crate::output::duration::to_millis;
+use crate::output::duration::{format_duration_rounded_up, to_millis};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
-use tenure_client::{Client, ClientRequest, Proof, TicketId};
+use tenure_client::{Client, ClientRequest, Key, Proof, TicketId};
+use tenure_server::console::shell_quote;
 
 pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     let send = async |client: &Client, proof| send_release(release, client, proof).await;
@@ -17,13 +19,30 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
         return Ok(());
     };
     // This succeeds, so that a machine can release at each start.
-    if let Some(holder) = &other_holder {
-        eprintln!(
-            "tenure: warning: {}",
-            describe_not_owned(&release.grant, Some(holder))
-        );
+    let client = connect_client(&release.service)?;
+    let closure = describe_closure(&client, &release.grant.name).await;
+    if other_holder.is_some() || closure.is_some() {
+        let reason = describe_not_owned(&release.grant, other_holder.as_deref());
+        warn_of_idle_release(&reason, closure);
     }
     print::print_line("Nothing to release.")
+}
+
+fn warn_of_idle_release(reason: &str, closure: Option<String>) {
+    let closure = closure.map_or_else(String::new, |text| format!(". {text}"));
+    eprintln!("tenure: warning: nothing was released, because {reason}{closure}");
+}
+
+/// For how long a grant that has ended keeps the lock closed, and how to open it.
+async fn describe_closure(client: &Client, name: &Key) -> Option<String> {
+    let seen = client.inspect(name.clone()).await.ok()?;
+    let ended = seen.value.delays.first()?;
+    Some(format!(
+        "The lock stays closed for another {}, by a minimum time or a lock delay. To end a minimum time: tenure force-unlock {} --fence {} --reason retry",
+        format_duration_rounded_up(ended.delay_ms?),
+        shell_quote::quote(name),
+        ended.fence
+    ))
 }
 
 async fn send_release(release: &ReleaseArgs, client: &Client, proof: Proof) -> Result<(), Exit> {
@@ -50,8 +69,12 @@ async fn send_release(release: &ReleaseArgs, client: &Client, proof: Proof) -> R
     if !had_ended {
         return print::print_line("Released.");
     }
-    match lock_loss_reason::find_loss_reason(client, key, fence).await {
-        None => print::print_line("The lock had already ended."),
+    match lock_loss_reason::find_loss_reason(client, key.clone(), fence).await {
+        None => {
+            let closure = describe_closure(client, &key).await;
+            warn_of_idle_release("the grant had already ended", closure);
+            print::print_line("The lock had already ended.")
+        }
         Some(how) => {
             let message = format!("the lock was lost before it was released: {how}");
             Err(Exit::new(Code::Lost, message))

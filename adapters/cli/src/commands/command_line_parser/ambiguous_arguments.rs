@@ -15,10 +15,11 @@ use tenure_client::{Key, Mode, Part};
 use tenure_core::protocol::key::NameLint;
 use tenure_server::console::shell_quote;
 
-/// Reports each ambiguous argument of a command.
+/// Reports each ambiguous argument of a command, unless a script has asked for `--quiet`.
 pub(crate) fn check(command: &str, matches: &ArgMatches) -> Result<(), Exit> {
     let arguments = Arguments { command, matches };
-    if arguments.names_grant() {
+    let is_quiet = matches!(matches.try_get_one::<bool>("quiet"), Ok(Some(true)));
+    if arguments.names_grant() || is_quiet && !is_typed_at_shell() {
         return Ok(());
     }
     let names = arguments.unquoted_names();
@@ -209,7 +210,11 @@ impl<'a> Arguments<'a> {
             Mode::Permits { .. } => "--permits",
             _ => "--mode",
         };
-        let (mode, rest) = name.text.split_once(':')?;
+        // The short names of modes are usual prefixes of names, as in `pr:123`.
+        let (mode, rest) = name
+            .text
+            .split_once(':')
+            .filter(|(mode, _)| mode.len() > 2)?;
         let line = self.line();
         let with_mode = match name.place {
             Place::Positional(_) if self.typed_values("names").count() > 1 => line

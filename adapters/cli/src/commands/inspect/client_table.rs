@@ -23,7 +23,7 @@ pub(super) async fn print_all_pages<const N: usize>(
     row: impl Fn(&Value) -> [String; N],
 ) -> Result<(), Exit> {
     let query = format!("{resource}?limit={PAGE_MAX}&{filter}");
-    let first = http::zone_path(&view.service, query.trim_end_matches('&'));
+    let first = http::zone_path(&view.service, query.trim_end_matches('&')).await;
     let (mut path, mut table) = (first.clone(), TablePrinter::new(head));
     loop {
         let page = http::get(&view.service, &path).await?;

@@ -295,7 +295,7 @@ async fn collect_findings(
     let [config, locks, users] = match servers.leader() {
         Some(_) => [
             fetch_first_answer(&addresses, "/v1/config").await,
-            fetch_first_answer(&addresses, &http::zone_path(service, MOST_WAIT)).await,
+            fetch_first_answer(&addresses, &http::zone_path(service, MOST_WAIT).await).await,
             fetch_first_answer(&addresses, "/v1/users").await,
         ],
         None => [Value::Null, Value::Null, Value::Null],

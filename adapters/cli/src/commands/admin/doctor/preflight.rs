@@ -48,7 +48,7 @@ pub(super) async fn run_checks(file: &Path) -> Vec<Check> {
 /// Lets this process connect like that server would, with its token key or its invitation.
 fn init_server_credentials(file: &Path, settings: &Settings) {
     if settings.token_key.path().exists() {
-        if let Err(error) = credentials::init(Some(file), &[], false) {
+        if let Err(error) = credentials::init(Some(file), &[], true) {
             tracing::debug!(%error, "the servers are asked without TLS");
         }
     } else if let ClusterSource::Join(join) = &settings.origin

@@ -20,7 +20,7 @@ const ZONE: ZoneId = ZoneId::new(0);
 
 pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> {
     let claim = &args.claim;
-    let zone = args.view.service.zone();
+    let zone = &args.view.service.settled_zone().await;
     let users = http::get(&args.view.service, "/v1/users").await?;
     let rights = rights_in_zone(zone, &users).ok_or_else(|| {
         let message = "the servers have permissions that this program does not know: upgrade it to their version";

@@ -1,10 +1,9 @@
 //! The table of users that `user ls` and `whoami` print, with one permission in each row.
 
-use crate::args::ServiceOutputArgs;
-use crate::connect::{credentials, http};
+use crate::connect::credentials;
 use crate::output::duration::format_optional_duration;
 use crate::output::exit::Exit;
-use crate::output::print::{self, OutputFormat};
+use crate::output::print;
 use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::table::TablePrinter;
 use crate::output::text::join_with;
@@ -13,17 +12,13 @@ use tenure_client::Key;
 use tenure_core::base::value_parsers::has_invisible_char;
 use tenure_core::config::Verb;
 
-pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
-    let me = http::get(&view.service, "/v1/me").await?;
-    if view.output == OutputFormat::Json {
-        return print::print_line(me);
-    }
+pub(super) fn print_own_permissions(me: &Value) -> Result<(), Exit> {
     let name = match safe_json_text(&me["user"]) {
         name if !name.is_empty() => name,
         _ if credentials::is_root_operator() => "(--root)".to_owned(),
         _ => "(no API key)".to_owned(),
     };
-    let rows = permission_rows(&me).into_iter();
+    let rows = permission_rows(me).into_iter();
     let rows = rows.map(|[permission, zone]| [name.clone(), permission, zone]);
     TablePrinter::new(["USER", "PERMISSION", "ZONE"]).print_page(rows)
 }

@@ -99,7 +99,7 @@ impl<'a> Pages<'a> {
             args,
             addresses: http::responsive_addresses(&args.service).await?,
             list_name,
-            path: http::zone_path(&args.service, &resource),
+            path: http::zone_path(&args.service, &resource).await,
             cursor: Some(String::new()),
             period: Value::Null,
             has_reserved_rows: false,

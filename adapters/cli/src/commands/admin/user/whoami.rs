@@ -1,0 +1,59 @@
+//! `whoami`: the user and the permissions, and which cluster and zone commands reach.
+
+use super::permission_table::print_own_permissions;
+use crate::args::{ServiceArgs, ServiceOutputArgs};
+use crate::connect::{credentials, http};
+use crate::output::escape::terminal_safe_text;
+use crate::output::exit::Exit;
+use crate::output::print::{OutputFormat, print_line};
+use crate::output::suggested_commands::has_flag;
+use serde_json::json;
+use tenure_client::settings::Origin;
+
+const DEFAULT: &str = "the default";
+
+pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
+    let service = &view.service;
+    let mut me = http::get(service, "/v1/me").await?;
+    let addresses = service.endpoints();
+    let addresses_from = addresses_source(service);
+    let zone = service.settled_zone().await;
+    let zone_from = zone_source(service, &zone);
+    if view.output == OutputFormat::Json {
+        if let Some(fields) = me.as_object_mut() {
+            let client = json!({
+                "addresses": addresses,
+                "addresses_from": addresses_from,
+                "zone": zone,
+                "zone_from": zone_from,
+            });
+            fields.insert("client".to_owned(), client);
+        }
+        return print_line(me);
+    }
+    print_own_permissions(&me)?;
+    let addresses = terminal_safe_text(format!("{} (from {addresses_from})", addresses.join(", ")));
+    let zone = terminal_safe_text(format!("{zone} (from {zone_from})"));
+    print_line(format!("\nAddresses: {addresses}\nZone: {zone}"))
+}
+
+fn addresses_source(service: &ServiceArgs) -> String {
+    match credentials::settings().addresses_origin() {
+        Some(Origin::Login(file) | Origin::Machine(file)) => file.display().to_string(),
+        Some(Origin::Arguments) if has_flag("--endpoints") => "--endpoints".to_owned(),
+        Some(Origin::Arguments) if service.endpoints.is_empty() => "--root".to_owned(),
+        Some(Origin::Arguments) => "TENURE_ENDPOINTS".to_owned(),
+        Some(Origin::Variables) => "TENURE_URLS".to_owned(),
+        None => DEFAULT.to_owned(),
+    }
+}
+
+fn zone_source(service: &ServiceArgs, settled_zone: &str) -> String {
+    match credentials::settings().zone_origin() {
+        _ if service.given_zone().is_some() && has_flag("--zone") => "--zone".to_owned(),
+        _ if settled_zone != service.zone() => "the server, which runs with --dev".to_owned(),
+        Some(Origin::Login(file) | Origin::Machine(file)) => file.display().to_string(),
+        Some(Origin::Arguments | Origin::Variables) => "TENURE_ZONE".to_owned(),
+        None => DEFAULT.to_owned(),
+    }
+}
