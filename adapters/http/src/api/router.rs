@@ -26,10 +26,11 @@ use crate::ui;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
-use http::{Method, Uri};
+use http::{HeaderValue, Method, Uri};
 use hyper::body::Body as _;
 use std::sync::Arc;
 use tenure_core::base::ids::{ServerGroupId, TraceId};
+use tenure_core::config::Principal;
 use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
 use tenure_rt::select;
@@ -53,6 +54,12 @@ pub(crate) enum Router {
 enum RouteOutcome {
     Page(Response),
     Operation(&'static ApiOperation, Context, Body, GroupRoute),
+}
+
+/// The list of members that a client has asked for.
+struct RequestedMembers {
+    list: HeaderValue,
+    client: Principal,
 }
 
 /// What the groups have to do with a request.
@@ -141,13 +148,11 @@ impl Router {
         let mut owner = None;
         let mut is_forwarded = false;
         let mut members = None;
-        let answered = match self.route(request, source, trace).await {
+        let answered = match self.route(request, source, trace, &mut members).await {
             Ok(RouteOutcome::Operation(operation, context, body, groups)) => {
                 let certificate = context.client_certificate();
                 owner = groups.other_owner();
                 is_forwarded = context.is_forwarded();
-                members = changed_member_list(context.headers(), &context.state().config)
-                    .map(|list| (list, context.principal()));
                 select! { biased;
                     answered = groups.answer(operation, context, body) => answered,
                     problem = certificate.wait_until_invalid() => Err(problem),
@@ -173,7 +178,7 @@ impl Router {
             _ => {}
         }
         // After the request, since this server may have learned of the user meanwhile.
-        if let (Self::Ready(state), Some((list, client))) = (&self, members)
+        if let (Self::Ready(state), Some(RequestedMembers { list, client })) = (&self, members)
             && state.config.accepts(client, |_, _| true)
         {
             add_member_list(&mut response, list);
@@ -181,11 +186,14 @@ impl Router {
         strip_head_response_body(response, is_head)
     }
 
+    /// Sets `members` also if it then refuses the request: by that list, a client learns that a server
+    /// which lacks its zone runs with `--dev`.
     async fn route(
         &self,
         request: Request,
         source: Source,
         trace: TraceId,
+        members: &mut Option<RequestedMembers>,
     ) -> Result<RouteOutcome, Problem> {
         let (parts, body) = request.into_parts();
         let source = original_source(&parts, source)?;
@@ -198,6 +206,9 @@ impl Router {
                 let uri = head.parts.uri.clone();
                 resolve_zone_prefix(&state.config, &mut head)?;
                 require_authentication(&head)?;
+                let client = head.principal;
+                *members = changed_member_list(&head.parts.headers, &state.config)
+                    .map(|list| RequestedMembers { list, client });
                 match find_web_page(head.parts.uri.path()) {
                     Some(page) => serve_web_page(&head.parts, || page(state, &head.parts)),
                     None => route_to_operation(state, head, uri, body).await,

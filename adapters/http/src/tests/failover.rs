@@ -45,6 +45,11 @@ fn a_user_gets_the_members_until_it_has_their_version() {
         );
         assert_eq!(list("/v1/locks/a", &[&user, &known]).await, None);
         assert_eq!(list("/v1/locks/a", &[&user]).await, None);
+        for refused in ["/v1/zones/absent/locks/a", "/v1/locks/b"] {
+            for headers in [&[&user, "Tenure-Members: 0"][..], &["Tenure-Members: 0"]] {
+                assert_eq!(list(refused, headers).await.as_ref(), Some(&first));
+            }
+        }
         let stranger = ["Authorization: Bearer tnr_invented", "Tenure-Members: 0"];
         for address in ["/v1/locks/a", "/readyz"] {
             assert_eq!(list(address, &stranger).await, None);
