@@ -52,7 +52,7 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 		if err == nil {
 			return lock, g, nil
 		}
-		if _, isRefusal := err.(*Error); !isRefusal || g != nil {
+		if refusal, isRefusal := err.(*Error); !isRefusal || g != nil || refusal.Code == "unsupported" {
 			c.transport.Withdraw(ctx, r, withdrawal, t.isStatic)
 		}
 		if ctx.Err() != nil {

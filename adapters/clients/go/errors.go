@@ -50,7 +50,7 @@ type Error struct {
 func newError(refusal *transport.Refusal) *Error {
 	e := new(Error)
 	_ = json.Unmarshal(refusal.Body, e) // it is JSON, and a field of another type is left out
-	e.Status, e.Detail = refusal.Status, refusal.Detail
+	e.Code, e.Status, e.Detail = refusal.Code, refusal.Status, refusal.Detail
 	if e.Code == "unknown-field" && (e.Field == "owner" || e.Field == "adopt") {
 		e.Detail += "; owners and exclusive adoption need version 0.3 on all servers"
 	}

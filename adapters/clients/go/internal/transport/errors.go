@@ -44,7 +44,7 @@ func (a foreignAnswer) Error() string {
 	return fmt.Sprintf("status %d, and not an answer of Tenure", a.status)
 }
 
-// An invalidRequest cannot be written as HTTP, or was changed on its way.
+// An invalidRequest cannot be written as HTTP.
 type invalidRequest struct{ error }
 
 // ContextError returns an error that matches both the error and the cause of a

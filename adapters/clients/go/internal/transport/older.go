@@ -60,6 +60,6 @@ func checkLockName(path string, a *Answer) error {
 	if answer.Lock == "" || count(answer.Lock) >= count(name) {
 		return nil
 	}
-	const changed = "tenure: a proxy has changed the name %q, so that the server took it for the lock %q: upgrade the servers to version 0.4, or let the proxy pass paths on unchanged"
-	return invalidRequest{fmt.Errorf(changed, name, answer.Lock)}
+	const changed = "a proxy has changed the name %q, so that the server took it for the lock %q: upgrade the servers to version 0.4, or let the proxy pass paths on unchanged"
+	return &Refusal{Code: "unsupported", Detail: fmt.Sprintf(changed, name, answer.Lock)}
 }

@@ -14,5 +14,5 @@ export function checkLockName(path: string, { lock }: { lock?: string }): void {
     const name = decodeURIComponent(path.match(NAME)?.[0] ?? "");
     if (lock === undefined || lock.split(/[/.]/).length >= name.split(/[/.]/).length) return;
     const advice = "upgrade the servers to version 0.4, or let the proxy pass paths unchanged";
-    throw new TenureError("bad-value", `a proxy has changed the name ${name} to ${lock}: ${advice}`);
+    throw new TenureError("unsupported", `a proxy has changed the name ${name} to ${lock}: ${advice}`);
 }

@@ -16,5 +16,5 @@ function checkLockName(path, { lock }) {
     if (lock === undefined || lock.split(/[/.]/).length >= name.split(/[/.]/).length)
         return;
     const advice = "upgrade the servers to version 0.4, or let the proxy pass paths unchanged";
-    throw new errors_js_1.TenureError("bad-value", `a proxy has changed the name ${name} to ${lock}: ${advice}`);
+    throw new errors_js_1.TenureError("unsupported", `a proxy has changed the name ${name} to ${lock}: ${advice}`);
 }

@@ -164,8 +164,8 @@ final class Claim {
             }
             return lease.start();
         } catch (InterruptedException | RuntimeException failure) {
-            boolean isRefused =
-                grant == null && failure instanceof TenureException it && !it.hasCode("unavailable", "closed");
+            boolean isRefused = grant == null
+                && failure instanceof TenureException it && !it.hasCode("unavailable", "closed", "unsupported");
             if (request.mayHaveEffect() && !isRefused) {
                 withdraw(request, withdrawal);
             }

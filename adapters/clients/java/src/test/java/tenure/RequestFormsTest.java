@@ -19,7 +19,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import tenure.errors.TenureException;
-import tenure.errors.UnavailableException;
 
 /** The server is a mock of an older one, behind a proxy that merges slashes. */
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -69,7 +68,7 @@ class RequestFormsTest {
 
     @Test
     void theGrantOfAChangedNameIsWithdrawn() {
-        String message = assertThrows(UnavailableException.class, () -> client.lock("s3://bucket")).getMessage();
+        String message = assertThrows(TenureException.class, () -> client.lock("s3://bucket")).getMessage();
         assertTrue(message.contains("s3://bucket to s3:/bucket"), message);
         client.close();
         assertTrue(requests.contains("POST /v1/claims:withdraw"));

@@ -8,7 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletionException;
 import java.util.function.Consumer;
-import tenure.errors.UnavailableException;
+import tenure.errors.TenureException;
 import tenure.internal.base.Json;
 import tenure.internal.base.Log;
 import tenure.internal.base.Time;
@@ -83,8 +83,9 @@ final class Attempt {
     Answer answerOrThrow() {
         Answer answer = outcome().answerOrThrow();
         if (isOlderForm && request.target().isRenamedIn(answer.body())) {
-            throw new UnavailableException(Log.printable("a proxy has changed the name " + request.target().lock()
-                + " to " + answer.body().text("lock") + ": upgrade the servers, or let it pass paths on unchanged"));
+            throw new TenureException("unsupported", Log.printable(
+                "a proxy has changed the name " + request.target().lock() + " to " + answer.body().text("lock")
+                    + ": upgrade the servers, or let it pass paths on unchanged"));
         }
         return answer;
     }
