@@ -17,7 +17,7 @@ from program import ENVIRONMENT, output_of
 _taken: set[int] = set()
 
 
-def _free_port() -> int:
+def free_port() -> int:
     """The first of 30 free ports, below those that the system gives away."""
     while True:
         first = random.randrange(10_020, 19_980, 30)
@@ -32,8 +32,9 @@ def _free_port() -> int:
 class Cluster(Api):
     """Development servers. With `tls` the runner acts as an admin, and `api_key` may only lock."""
 
-    def __init__(self, folder: Path, size: int, tls: bool = False) -> None:
-        first = _free_port()
+    def __init__(self, folder: Path, size: int, tls: bool = False, program: str = "") -> None:
+        self._program = program or os.environ["TENURE"]
+        first = free_port()
         self.ports = [first + 10 * server for server in range(size)]
         super().__init__([f"127.0.0.1:{port}" for port in self.ports])
         self.urls = [f"{'https' if tls else 'http'}://{address}" for address in self.addresses]
@@ -57,7 +58,7 @@ class Cluster(Api):
     def _run(self, server: int, words: list[str]) -> None:
         with open(self._folder / f"{server + 1}.log", "ab") as log:
             self._servers[server] = subprocess.Popen(
-                [os.environ["TENURE"], *words], stdout=log, stderr=log, env=ENVIRONMENT
+                [self._program, *words], stdout=log, stderr=log, env=ENVIRONMENT
             )
 
     async def start(self) -> None:

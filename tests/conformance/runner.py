@@ -19,7 +19,7 @@ from pathlib import Path
 
 import java_manual
 import sites
-from cases import CASES, SLOW, TIMED, Case, check_loss, tls_choices
+from cases import CASES, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
 from cluster import Cluster
 from program import ENVIRONMENT, Program, installed
 from scene import Clusters, Driver, Refused, Scene, Unsafe
@@ -124,7 +124,12 @@ class Run:
             for name in names
             for tls in tls_choices(case, clients[name], list(clients).index(name))
         ]
-        return [play for play in plays if re.search(self._only, title_of(*play))]
+        return [
+            play
+            for play in plays
+            if re.search(self._only, title := title_of(*play))
+            and not any(self.skips(need, title) for need in NEEDS.get(play[1], ()))
+        ]
 
     async def cases(self, plays: list[Play]) -> None:
         """Plays the cases, and then, when the machine has less to do, those that were too slow."""

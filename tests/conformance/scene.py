@@ -190,15 +190,18 @@ class Scene:
         """A new folder, which lasts as long as the case."""
         return Path(self._own.enter_context(tempfile.TemporaryDirectory(dir="/dev/shm")))
 
-    async def own_cluster(self, size: int = 1) -> Cluster:
-        """Moves the case to a cluster that no other case uses."""
-        self.cluster = Cluster(self.folder(), size, tls=bool(self.cluster.ca))
+    async def own_cluster(self, size: int = 1, program: str = "") -> Cluster:
+        """Moves the case to a cluster that no other case uses. `program` may be a released one."""
+        self.cluster = Cluster(self.folder(), size, tls=bool(self.cluster.ca), program=program)
         self._own.callback(self.cluster.stop)
         await self.cluster.start()
         return self.cluster
 
     async def own_driver(self, **variables: str) -> Driver:
-        driver = await Driver.start(self.driver.client, self.clusters.calm, **variables)
+        return await self.own_driver_of(self.driver.client, variables)
+
+    async def own_driver_of(self, client: Installed, variables: dict[str, str]) -> Driver:
+        driver = await Driver.start(client, self.clusters.calm, **variables)
         self._programs.append(driver.program)
         return driver
 
@@ -221,7 +224,11 @@ class Scene:
         )
 
     async def client(self, own_process: bool = False, **fields: object) -> Client:
-        driver = await self.own_driver() if own_process else self.driver
+        return await self.client_in(
+            await self.own_driver() if own_process else self.driver, **fields
+        )
+
+    async def client_in(self, driver: Driver, **fields: object) -> Client:
         network = await self.network()
         urls = [f"{'https' if self.cluster.ca else 'http'}://{at}" for at in network.http]
         usual: Json = {"urls": urls, "endpoints": network.native, "patience_ms": 50_000}

@@ -7,6 +7,7 @@ the machine's monotonic clock. A slow machine may fail a `timed` case, but never
 # Cases start in the order of these imports, so the long ones come first.
 from . import leases, retries, waits  # isort: skip
 from . import (
+    behind_proxies,
     claims,
     groups,
     handover,
@@ -16,10 +17,13 @@ from . import (
     readmes,
     security,
     settings,
+    shutdown,
     withdrawals,
+    zones,
 )
-from .rules import CASES, SLOW, TIMED, Case, check_loss, tls_choices
+from .rules import CASES, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
 
-__all__ = ["CASES", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
+__all__ = ["CASES", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
 __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
-__all__ += ["retries", "security", "settings", "waits", "withdrawals"]
+__all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
+__all__ += ["withdrawals", "zones"]

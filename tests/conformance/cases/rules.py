@@ -11,7 +11,8 @@ from scene import Call, Scene, Unsafe, safe
 
 Case = Callable[[Scene], Awaitable[None]]
 CASES: list[Case] = []
-HTTP_ONLY: list[Case] = []
+LEFT_OUT: set[tuple[Case, str]] = set()
+NEEDS: dict[Case, tuple[str, ...]] = {}
 OF_README: list[Case] = []
 PLAIN_ONLY: list[Case] = []
 SLOW: list[Case] = []
@@ -54,15 +55,32 @@ def slow(function: Case) -> Case:
     return function
 
 
-def http_only(function: Case) -> Case:
-    """Keeps a case, which needs another mark too, from the driver of the native protocol."""
-    HTTP_ONLY.append(function)
-    return function
+def needs(*words: str) -> Callable[[Case], Case]:
+    """Lets these words in `TENURE_SKIP` skip a case, which needs another mark too."""
+
+    def mark(function: Case) -> Case:
+        NEEDS[function] = words
+        return function
+
+    return mark
+
+
+def not_for(*drivers: str) -> Callable[[Case], Case]:
+    """Keeps a case, which needs another mark too, from drivers whose clients lack its subject."""
+
+    def mark(function: Case) -> Case:
+        LEFT_OUT.update((function, driver) for driver in drivers)
+        return function
+
+    return mark
+
+
+http_only = not_for("rust")
 
 
 def tls_choices(case: Case, client: Installed, turn: int) -> list[bool]:
     """Half of the plays use TLS, by the case's name and the client's turn. `FULL` plays both."""
-    if case in HTTP_ONLY and client.name == "rust":
+    if (case, client.name) in LEFT_OUT:
         return []
     if case in OF_README and not client.programs:
         return []

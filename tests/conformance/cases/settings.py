@@ -103,8 +103,8 @@ async def a_file_about_another_cluster_is_skipped(s: Scene) -> None:
     await uses(s, driver, first, "default", api_key=key)
     write(account.login, endpoints=second.native, api_key=key, zone="login")
     await uses(s, driver, second, "login", api_key=key)
-    # An address on loopback belongs to the file's cluster only if the file has one of its ports.
-    await uses(s, driver, first, "default", api_key=key, urls=first.http, endpoints=first.native)
+    # Another address, as of a tunnel, is no proof of another cluster.
+    await uses(s, driver, first, "login", api_key=key, urls=first.http, endpoints=first.native)
     await uses(s, driver, second, "login", urls=second.http, endpoints=second.http)
 
 

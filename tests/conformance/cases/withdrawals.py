@@ -71,7 +71,7 @@ async def a_cancelled_claim_that_arrives_late_is_refused(s: Scene) -> None:
     claim = client.lock(s.name, wait_ms=LONG)
 
     async def is_sent() -> bool:
-        return client.network.has_sent(f"POST /v1/locks/{s.name} ".encode())
+        return client.network.has_sent(f"POST /v1/locks/-?name={s.name} ".encode())
 
     async def is_withdrawn() -> bool:
         return b'"ended"' in b"".join(client.network.answered)

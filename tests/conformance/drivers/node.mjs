@@ -162,6 +162,7 @@ async function serve(request) {
     }
 }
 
+if (process.env["OUTLIVES_SIGTERM"]) process.on("SIGTERM", () => {});
 for await (const line of createInterface({ input: process.stdin })) {
     void serve(JSON.parse(line, (_, value) => value ?? undefined));
 }

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import signal
 import sys
 import threading
 import time
@@ -306,6 +307,8 @@ async def with_asyncio() -> None:
     os._exit(0)
 
 
+if "OUTLIVES_SIGTERM" in os.environ:
+    signal.signal(signal.SIGTERM, lambda *_: None)
 if sys.argv[1] == "threads":
     with_threads()
 else:

@@ -12,6 +12,7 @@ use tenure_client::{
 };
 use tenure_rt::sync::{mpsc, oneshot};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
+use tokio::signal::unix::{SignalKind, signal};
 
 /// The length of a step of the work under a lock.
 const STEP: Duration = Duration::from_millis(20);
@@ -371,6 +372,8 @@ fn main() -> std::io::Result<()> {
         }
     });
     tenure_rt::block_on(async {
+        let outlives_sigterm = std::env::var_os("OUTLIVES_SIGTERM").is_some();
+        let _handler = outlives_sigterm.then(|| signal(SignalKind::terminate()));
         let mut driver = Driver::default();
         while let Some(request) = requests.recv().await {
             driver.begin(request);

@@ -8,7 +8,9 @@ import (
 	"io"
 	"log"
 	"os"
+	"os/signal"
 	"sync"
+	"syscall"
 
 	tenure "tenure.invalid/tenure.git/adapters/clients/go"
 )
@@ -87,6 +89,9 @@ func codeOf(err error) string {
 }
 
 func main() {
+	if os.Getenv("OUTLIVES_SIGTERM") != "" {
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGTERM)
+	}
 	for input := json.NewDecoder(os.Stdin); ; {
 		var r request
 		if err := input.Decode(&r); err == io.EOF {

@@ -47,6 +47,9 @@ public final class Driver {
 
     public static void main(String[] arguments) {
         Driver driver = new Driver();
+        if (System.getenv("OUTLIVES_SIGTERM") != null) {
+            Runtime.getRuntime().addShutdownHook(new Thread(new CompletableFuture<Void>()::join));
+        }
         Executors.newSingleThreadScheduledExecutor()
             .scheduleWithFixedDelay(driver::stepAll, 0, STEP_MILLIS, TimeUnit.MILLISECONDS);
         new BufferedReader(new InputStreamReader(System.in, UTF_8)).lines().forEach(line -> {

@@ -1,0 +1,117 @@
+"""HAProxy and nginx in Debian's default configuration, in front of a secure server."""
+
+import asyncio
+import contextlib
+import os
+import re
+import shutil
+from dataclasses import dataclass
+from pathlib import Path
+
+from api import until
+from cluster import free_port
+from network import Network
+from program import Program, output_of
+from scene import Client, Scene
+
+MANUAL = Path(__file__).resolve().parents[2] / "docs/DEPLOYING.md"
+PREFIX = "/tenure"
+# The options of the manual that a site may not have.
+_HAPROXY_OPTIONS = r" *(balance|option) .*\n"
+_HAPROXY_PREFIX = f"    http-request replace-path {PREFIX}(/.*) \\1\n"
+_NGINX_FOLDERS = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
+
+
+@dataclass(frozen=True)
+class Proxy:
+    """`network` lies between the proxy and the server."""
+
+    url: str
+    certificate: Path
+    network: Network
+
+    async def client(self, s: Scene, own_process: bool = False) -> Client:
+        return await s.client(own_process, urls=[self.url], ca=str(self.certificate))
+
+
+@dataclass(frozen=True)
+class _Setup:
+    """The files and addresses of one proxy."""
+
+    folder: Path
+    port: int
+    network: Network
+
+    @classmethod
+    async def make(cls, s: Scene) -> "_Setup":
+        folder = s.folder()
+        assert s.cluster.ca
+        shutil.copy(s.cluster.ca, folder / "tenure-ca.crt")
+        await output_of(
+            *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"),
+            *("-nodes", "-subj", "/CN=proxy", "-addext", "subjectAltName=IP:127.0.0.1"),
+            *("-out", folder / "locks.crt", "-keyout", folder / "locks.key"),
+        )
+        parts = [(folder / name).read_text() for name in ("locks.crt", "locks.key")]
+        (folder / "locks.pem").write_text("".join(parts))
+        network = await s.network()
+        return cls(folder, free_port(), network)
+
+    def of_manual(self, program: str) -> str:
+        """The manual's configuration, with these files and addresses."""
+        [text] = re.findall(f"```{program}\n(.*?)```", MANUAL.read_text(), re.S)
+        text = re.sub(r"10\.0\.0\.(\d):7600", lambda it: self.network.http[int(it[1]) - 1], text)
+        text = re.sub(r":?\b443 ssl", f"127.0.0.1:{self.port} ssl", text)
+        return text.replace(f"/etc/{program}", str(self.folder))
+
+    async def proxy(self, program: Program, prefix: str) -> Proxy:
+        async def listens() -> bool:
+            assert program.process.returncode is None, program.errors
+            with contextlib.suppress(OSError):
+                _, writer = await asyncio.open_connection("127.0.0.1", self.port)
+                writer.close()
+                return True
+            return False
+
+        await until(listens)
+        url = f"https://127.0.0.1:{self.port}{prefix}"
+        return Proxy(url, self.folder / "locks.crt", self.network)
+
+
+def _program(name: str) -> str:
+    found = shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin")
+    assert found, f"install {name}, or add it to TENURE_SKIP"
+    return found
+
+
+async def haproxy(s: Scene, as_in_manual: bool) -> Proxy:
+    """Unless `as_in_manual`, it has no option of its own, and serves below a prefix."""
+    setup = await _Setup.make(s)
+    debian = Path("/etc/haproxy/haproxy.cfg").read_text()
+    [defaults] = re.findall(r"^defaults\n(?:\s+.*\n)+", debian, re.M)
+    section = setup.of_manual("haproxy")
+    if not as_in_manual:
+        section = re.sub(_HAPROXY_OPTIONS, "", section).replace(" check ", " ") + _HAPROXY_PREFIX
+    file = setup.folder / "haproxy.cfg"
+    file.write_text(defaults + section)
+    program = await s.program(_program("haproxy"), "-db", "-f", file)
+    return await setup.proxy(program, "" if as_in_manual else PREFIX)
+
+
+async def nginx(s: Scene, as_in_manual: bool) -> Proxy:
+    """Unless `as_in_manual`, it serves below a prefix, and so rewrites paths."""
+    setup = await _Setup.make(s)
+    site = setup.of_manual("nginx")
+    if not as_in_manual:
+        site = site.replace("location /", f"location {PREFIX}/")
+        site = site.replace("https://tenure;", "https://tenure/;")
+    site += "".join(f"{name}_temp_path {setup.folder};\n" for name in _NGINX_FOLDERS)
+    text = Path("/etc/nginx/nginx.conf").read_text()
+    text = re.sub(r"^(user|include) .*|include /etc/nginx/sites-enabled.*", "", text, flags=re.M)
+    text = re.sub("/var/log/nginx|/run", str(setup.folder), text)
+    assert text.count("include /etc/nginx/conf.d/*.conf;") == 1
+    file = setup.folder / "nginx.conf"
+    file.write_text(text.replace("include /etc/nginx/conf.d/*.conf;", site))
+    in_one_process = "daemon off; master_process off;"
+    program = await s.program(_program("nginx"), "-e", "stderr", "-c", file, "-g", in_one_process)
+    return await setup.proxy(program, "" if as_in_manual else PREFIX)
