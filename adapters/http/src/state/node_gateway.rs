@@ -297,6 +297,13 @@ impl Call {
         Poll::Pending
     }
 
+    /// Whether a reply has arrived that [`Self::next_reply`] has not returned.
+    pub(crate) fn has_reply(&self) -> bool {
+        let mut calls = lock(&self.shared.calls);
+        let waiting = calls.waiting.get_mut(self.number);
+        waiting.is_some_and(|it| it.reply.is_some())
+    }
+
     /// Tells the node that the caller will get the answer that its claim waits, and may ask again
     /// at any time. One more reply comes, once the log knows this.
     pub(crate) fn keep_ticket_for_retry(&mut self) {

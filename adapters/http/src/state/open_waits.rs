@@ -84,11 +84,13 @@ struct ParkedCall {
 }
 
 impl OpenWaits {
-    /// Takes the parked call of this claim. A different claim with the same key gets none.
+    /// Takes the parked call of this claim. A different claim with the same key gets none. Neither does
+    /// one whose wait has ended meanwhile: only the log knows whether its grant still holds.
     pub(crate) fn resume(&self, id: WaitId, content: &ClaimContent) -> Option<WaitingCall> {
         let mut table = lock(&self.0);
         let parked = &mut table.entries.get_mut(&id)?.parked;
-        let parked = parked.take_if(|it| it.content.as_deref() == Some(content))?;
+        let parked = parked
+            .take_if(|it| it.content.as_deref() == Some(content) && !it.waiting.call.has_reply())?;
         Some(parked.waiting)
     }
 

@@ -46,7 +46,37 @@ fn a_claim_keeps_its_turn_between_two_requests() {
             .post_with("/v1/locks/a?holder=bob&wait=1m&ask_again=50s", BOB)
             .await;
         assert_eq!(granted.str("holder"), "bob");
-        assert!(!world.has_open_waits());
+    });
+}
+
+#[test]
+fn a_grant_that_ends_between_two_requests_is_not_given() {
+    test(async {
+        let world = World::real().await;
+        let first = world.post(LOCK).await;
+        assert_eq!(world.post_with(SHORT_WAIT, BOB).await.status, 202);
+        world.release_grant(&first).await;
+        world.wait_for_queue(LOCK, 0).await;
+        let fence = &world.get(LOCK).await.json()["holders"][0]["fence"];
+        let force = format!("{LOCK}:force-unlock?fence={fence}&hard=true&reason=test");
+        assert_eq!(world.post(&force).await.status, 200);
+        assert_eq!(world.post_with(SHORT_WAIT, BOB).await.str("code"), "over");
+    });
+}
+
+#[test]
+fn two_clients_with_one_key_do_not_ask_in_a_busy_loop() {
+    test(async {
+        let world = World::real().await;
+        assert_eq!(world.post(LOCK).await.status, 200);
+        let newer = async {
+            world.wait_for_queue(LOCK, 1).await;
+            world.post_with(SHORT_WAIT, BOB).await
+        };
+        select! { biased;
+            got = world.post_with("/v1/locks/a?holder=bob&wait=1m&ask_again=50s", BOB) => panic!("{}", got.text),
+            got = newer => assert_eq!(got.status, 202),
+        }
     });
 }
 
@@ -111,26 +141,25 @@ fn a_client_that_does_not_ask_again_delays_no_other() {
 }
 
 #[test]
-fn a_newer_attempt_ends_the_older_one() {
+fn a_newer_attempt_ends_an_older_one_that_would_stay_open() {
     test(async {
-        for more in ["", "&ask_again=50s"] {
-            let world = World::real().await;
-            let first = world.post(LOCK).await;
-            let address = format!("/v1/locks/a?holder=bob&wait=1m{more}");
-            let older = async {
-                let older = world.post_with(&address, BOB).await;
-                assert_eq!(older.status, 202, "{}", older.text);
-                assert_eq!(older.json()["kept"], true);
-                world.release_grant(&first).await;
-                std::future::pending().await
-            };
-            let newer = async {
-                world.wait_for_queue(LOCK, 1).await;
-                world.post_with(&address, BOB).await
-            };
-            let granted = select! { biased; never = older => never, got = newer => got };
-            assert_eq!(granted.str("holder"), "bob");
-        }
+        let world = World::real().await;
+        let first = world.post(LOCK).await;
+        let address = "/v1/locks/a?holder=bob&wait=1m";
+        let older = async {
+            let older = world.post_with(address, BOB).await;
+            assert_eq!(older.status, 202, "{}", older.text);
+            assert_eq!(older.json()["kept"], true);
+            world.release_grant(&first).await;
+            std::future::pending().await
+        };
+        let newer = async {
+            world.wait_for_queue(LOCK, 1).await;
+            world.post_with(address, BOB).await
+        };
+        let granted = select! { biased; never = older => never, got = newer => got };
+        assert_eq!(granted.str("holder"), "bob");
+        assert!(!world.has_open_waits());
     });
 }
 
@@ -144,10 +173,9 @@ fn only_the_same_claim_of_the_same_user_continues_a_wait() {
         let ask = async |address: &str, user: &str| {
             world.request(Method::POST, address, &[BOB, user], "").await
         };
-        assert_eq!(ask(SHORT_WAIT, &bob).await.status, 202);
-        world.release_grant(&first).await;
+        let ticket = ask(SHORT_WAIT, &bob).await.str("ticket");
         let of_eve = ask(SHORT_WAIT, &eve).await;
-        assert!(of_eve.json()["token"].is_null(), "{}", of_eve.text);
+        assert_ne!(of_eve.json()["ticket"], ticket, "{}", of_eve.text);
         for other in [
             SHORT_WAIT.replace("/a?", "/b?"),
             format!("{SHORT_WAIT}&ttl=1h"),
@@ -156,7 +184,9 @@ fn only_the_same_claim_of_the_same_user_continues_a_wait() {
         }
         let explained = ask(&format!("{SHORT_WAIT}&explain=true"), &bob).await;
         assert!(explained.json()["would"].is_string(), "{}", explained.text);
-        assert_eq!(ask(SHORT_WAIT, &bob).await.status, 200);
+        world.release_grant(&first).await;
+        let long_wait = SHORT_WAIT.replace("10ms", "50s");
+        assert_eq!(ask(&long_wait, &bob).await.status, 200);
     });
 }
 

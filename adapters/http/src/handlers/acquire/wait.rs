@@ -128,13 +128,12 @@ impl Context {
         let id = self.wait_id(options.client);
         let mut attempt = id.map(|id| self.state().open_waits.begin_attempt(id));
         let is_to_ask_again = async {
-            let Some(attempt) = &mut attempt else {
-                return pending().await;
-            };
-            let Some(interval) = options.ask_again else {
-                return attempt.wait_until_replaced().await;
-            };
-            clock::timeout(interval, attempt.wait_until_replaced()).await;
+            match (options.ask_again, &mut attempt) {
+                // If a newer attempt ended it, two clients with one key would ask in a busy loop.
+                (Some(interval), _) => clock::sleep(interval).await,
+                (None, Some(attempt)) => attempt.wait_until_replaced().await,
+                (None, None) => pending().await,
+            }
         };
         select! { biased;
             ended = await_final_answer(&mut waiting.call, waiting.ticket) => {
