@@ -1,6 +1,7 @@
 //! The options of the commands of `tenure`.
 
 use crate::output::print::OutputFormat;
+use crate::output::suggested_commands::has_flag;
 use clap::{Args, Subcommand};
 use parsers::{parse_endless_wait, parse_pid, parse_session_grace, parse_wait_timeout, parse_zone};
 use rustix::process::Pid;
@@ -86,9 +87,13 @@ pub(crate) fn resolve_root_path(flag: Option<PathBuf>) -> Option<PathBuf> {
 }
 
 impl ServiceArgs {
-    /// The zone of `--zone` or its variable. An empty one counts as none.
+    /// The zone of `--zone` or its variable. An empty variable counts as unset, and `--zone ''` means
+    /// `default`, as scripts for version 0.3.0 expect.
     pub(crate) fn given_zone(&self) -> Option<&str> {
-        self.zone.as_deref().filter(|zone| !zone.is_empty())
+        match self.zone.as_deref()? {
+            "" => has_flag("--zone").then_some("default"),
+            zone => Some(zone),
+        }
     }
 
     /// How long to look for a server that answers.

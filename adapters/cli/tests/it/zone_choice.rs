@@ -21,10 +21,21 @@ fn the_zone_of_the_file_applies_at_a_loopback_address_that_it_does_not_list() {
     let at = members.client(1);
     write_settings(here, "endpoints = 'locks.example'\nzone = 'prod'");
     let tenure = format!("{WITH_FILE} TENURE_ZONE=' ' TENURE_ENDPOINTS=' {at}  {at}' tenure");
-    for line in ["acquire a", "acquire a --zone ''", "verify a --fence 1"] {
+    for line in ["acquire a", "verify a --fence 1"] {
         let refusal = fails(here, &format!("{tenure} {line}"));
         assert!(refusal.contains("unknown-zone"), "{line}: {refusal}");
     }
+    let in_default = run(here, &format!("{tenure} acquire a --zone ''"));
+    assert!(in_default.status.success(), "{}", printed(&in_default));
+    assert!(printed(&in_default).contains("zone default, not prod"));
+    let lost = fails(
+        here,
+        &format!("{WITH_FILE} tenure whoami --endpoints 127.0.0.1:1 --patience 100ms"),
+    );
+    assert!(
+        lost.contains("Addresses: 127.0.0.1:1 (from --endpoints)"),
+        "{lost}"
+    );
     succeeds(here, &format!("{tenure} zone add prod"));
     succeeds(here, &format!("{tenure} acquire a --ttl 1h"));
     fails(here, &format!("{tenure} acquire a --zone prod"));

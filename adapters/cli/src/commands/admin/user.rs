@@ -207,8 +207,15 @@ async fn change_right(
     for (name, limit) in limits {
         form.extend(limit.as_deref().map(|limit| (*name, limit)));
     }
-    let change =
-        format_config_change(&send_config_change("POST", &path, form, None, &of.service).await?);
+    let changed = send_config_change("POST", &path, form, None, &of.service).await;
+    let change = format_config_change(&changed.map_err(|mut exit| {
+        if !["", "default"].contains(&zone.as_str()) && exit.message.contains("no such rule") {
+            let zone = terminal_safe_text(&zone);
+            exit.message +=
+                &format!("; it was sought in the zone {zone}: name another with --zone");
+        }
+        exit
+    })?);
     let (name, right) = (terminal_safe_text(&of.name), terminal_safe_text(&of.right));
     print::print_line(format!("{change}   {verb}ed for {name}: {right}"))
 }

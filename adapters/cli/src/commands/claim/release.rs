@@ -38,7 +38,7 @@ async fn describe_closure(client: &Client, name: &Key) -> Option<String> {
     let seen = client.inspect(name.clone()).await.ok()?;
     let ended = seen.value.delays.first()?;
     Some(format!(
-        "The lock stays closed for another {}, by a minimum time or a lock delay. To end a minimum time: tenure force-unlock {} --fence {} --reason retry",
+        "The lock stays closed for another {}, by a lock delay, which cannot be ended, or by a minimum time. To end a minimum time: tenure force-unlock {} --fence {} --reason retry",
         format_duration_rounded_up(ended.delay_ms?),
         shell_quote::quote(name),
         ended.fence

@@ -14,11 +14,24 @@ const DEFAULT: &str = "the default";
 
 pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
     let service = &view.service;
-    let mut me = http::get(service, "/v1/me").await?;
+    let answered = http::get(service, "/v1/me").await;
     let addresses = service.endpoints();
     let addresses_from = addresses_source(service);
-    let zone = service.settled_zone().await;
+    let zone = match &answered {
+        Ok(_) => service.settled_zone().await,
+        Err(_) => service.zone().to_owned(),
+    };
     let zone_from = zone_source(service, &zone);
+    let lines = format!(
+        "Addresses: {}\nZone: {}",
+        terminal_safe_text(format!("{} (from {addresses_from})", addresses.join(", "))),
+        terminal_safe_text(format!("{zone} (from {zone_from})"))
+    );
+    // Wrong settings are a likely cause.
+    let mut me = answered.map_err(|mut exit| {
+        exit.message = format!("{}\n{lines}", exit.message);
+        exit
+    })?;
     if view.output == OutputFormat::Json {
         if let Some(fields) = me.as_object_mut() {
             let client = json!({
@@ -32,9 +45,7 @@ pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
         return print_line(me);
     }
     print_own_permissions(&me)?;
-    let addresses = terminal_safe_text(format!("{} (from {addresses_from})", addresses.join(", ")));
-    let zone = terminal_safe_text(format!("{zone} (from {zone_from})"));
-    print_line(format!("\nAddresses: {addresses}\nZone: {zone}"))
+    print_line(format!("\n{lines}"))
 }
 
 fn addresses_source(service: &ServiceArgs) -> String {
