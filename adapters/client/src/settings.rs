@@ -182,31 +182,38 @@ impl Sources {
     }
 
     fn add_files(&self, settings: &mut ClientSettings) -> io::Result<()> {
-        let mut listed_with_zone = None;
+        let mut files: Vec<Layer> = Vec::new();
         for found in [self.read_login()?, self.read_machine_file()?] {
-            let is_needed = !(settings.has_cluster() && self.knows_zone(settings));
+            let gives_zone =
+                |file: &Layer| file.zone.is_some() && !self.is_of_another_cluster(file, settings);
+            let knows_zone = self.knows_zone(settings) || files.iter().any(gives_zone);
+            let is_needed = !(settings.has_cluster() && knows_zone);
             match found {
                 Found::File(file) => {
                     settings.warnings.extend_from_slice(&file.warnings);
-                    self.add_zone_of_file(settings, &file);
                     if self.reads_user {
                         settings.add_file(&file, &self.read_key)?;
                     }
-                    if settings.zone_origin() == Some(&file.origin) {
-                        listed_with_zone = Some(file.addresses);
-                    }
+                    files.push(*file);
                 }
                 Found::Unreadable(error) if is_needed => return Err(error),
                 Found::ForeignHome(warning) if is_needed => settings.warnings.push(warning),
                 Found::Nothing | Found::Unreadable(_) | Found::ForeignHome(_) => {}
             }
         }
+        // Only the API key in use tells which file is about another cluster.
+        for file in &files {
+            self.add_zone_of_file(settings, file);
+        }
+        let of_zone = files
+            .iter()
+            .find(|it| settings.zone_origin() == Some(&it.origin));
         let in_use = Addresses {
             endpoints: settings.endpoints(),
             urls: settings.urls(),
         };
-        settings.is_zone_optional = listed_with_zone
-            .is_some_and(|listed| in_use.are_all_loopback() && !in_use.is_any_in(&listed));
+        settings.is_zone_optional = of_zone
+            .is_some_and(|file| in_use.are_all_loopback() && !in_use.is_any_in(&file.addresses));
         Ok(())
     }
 

@@ -90,6 +90,8 @@ async def with_an_older_server_a_changed_name_is_an_error(s: Scene) -> None:
     )
     await first.then("release")
     assert (await second).fence > first.fence
+    direct.network.silence(direct.network.last_used)
+    await direct.lock(f"{s.name}/free", wait_ms=LONG, timeout_ms=5 * s.short)
 
 
 async def is_free(s: Scene, name: str) -> bool:

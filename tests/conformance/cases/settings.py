@@ -101,6 +101,10 @@ async def a_file_about_another_cluster_is_skipped(s: Scene) -> None:
     write(account.machine, endpoints=first.native)
     write(account.login, endpoints=second.native, api_key=foreign_key, zone="login")
     await uses(s, driver, first, "default", api_key=key)
+    # Also if the key in use comes from a later file.
+    write(account.machine, endpoints=first.native, api_key=key)
+    await uses(s, driver, first, "default", urls=first.http, endpoints=first.native)
+    write(account.machine, endpoints=first.native)
     write(account.login, endpoints=second.native, api_key=key, zone="login")
     await uses(s, driver, second, "login", api_key=key)
     # Another address, as of a tunnel, is no proof of another cluster.

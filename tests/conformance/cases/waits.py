@@ -7,7 +7,7 @@ from collections.abc import Callable
 from network import Network
 from scene import LONG, Scene, refused
 
-from .rules import case, timed
+from .rules import case, http_only, timed
 
 
 async def is_granted_despite(s: Scene, fault: Callable[[Network], None], within_ms: float) -> None:
@@ -37,7 +37,6 @@ async def a_waiting_claim_has_one_connection(s: Scene) -> None:
     for _ in range(70):
         await asyncio.sleep(0.1)
         counts.append(client.network.connections)
-    # A claim has two for a moment when it replaces its connection. A check of the server needs one.
     assert sorted(counts)[len(counts) * 3 // 4] <= len(claims) + 2, counts
     assert (await s.view())["waiting"] == len(claims)
     for claim in claims:
@@ -83,13 +82,23 @@ async def a_wait_outlasts_the_patience(s: Scene) -> None:
 
 @timed
 async def a_wait_moves_away_from_a_frozen_server(s: Scene) -> None:
-    # The client needs 2 s of silence, and 2 s for its check.
+    # The server may hold an attempt for 2 s, which times out 2 s later.
     await is_granted_despite(s, lambda network: network.silence(network.last_asked), 2.5 * s.short)
+
+
+@http_only
+@timed
+async def a_silent_server_does_not_use_up_the_timeout_of_a_wait(s: Scene) -> None:
+    s.avoid_kills()
+    client = await s.client()
+    await (await client.lock(s.name)).then("release")
+    client.network.silence(client.network.last_used)
+    await client.lock(s.name, wait_ms=LONG, timeout_ms=s.short)
 
 
 @timed
 async def a_wait_replaces_a_connection_that_a_proxy_lost(s: Scene) -> None:
-    # The client needs 5 s, and 2 s more if its check of the server is lost, too.
+    # As above, and the same again if the next attempt uses a lost connection too.
     await is_granted_despite(s, Network.lose_connections, 3.5 * s.short)
 
 

@@ -210,3 +210,10 @@ test("a client without addresses warns once, unless its server runs with --dev",
     Object.assign(list, { dev: true });
     assert.equal(await warnings({ discovery: false }), "");
 });
+
+test("an empty zone says which zone it sets aside", (t) => {
+    const warnings: string[] = [];
+    const logger = { warn: (text: string) => warnings.push(text) };
+    account(t).client({ TENURE_ZONE: "shop" }, { urls: "a", zone: "", logger });
+    assert.match(warnings.join(), /zone default, not shop/);
+});

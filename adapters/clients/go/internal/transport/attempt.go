@@ -119,7 +119,7 @@ func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err err
 		if r.WaitsUntil != 0 { // without any wait, the refusal would be "held"
 			claim["wait"] = Millis(min(max(r.WaitsUntil-c.t.Now(), time.Millisecond), MaxWait))
 			if !e.isOlderForm {
-				claim["ask_again"] = Millis(askAgain)
+				claim["ask_again"] = Millis(c.askAgain)
 			}
 		}
 		body = claim

@@ -6,11 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
-	"time"
 )
-
-// olderWait is the timeout of a waiting claim at a server that lacks ask_again.
-const olderWait = 20 * time.Second
 
 // needsOlderForm reports whether a refusal is that of a server before version 0.4.
 func needsOlderForm(err error) bool {

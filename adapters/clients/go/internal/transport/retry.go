@@ -33,6 +33,8 @@ type call struct {
 	patience  time.Duration
 	deadline  time.Duration // when the patience ends
 	silence   time.Duration // how long a silent server may take, if there is another
+	askAgain  time.Duration // how long a server holds one attempt of a waiting claim
+	olderWait time.Duration // the timeout of such an attempt at a server that lacks ask_again
 	doublings int           // of the timeout
 	pause     time.Duration // after this round
 	round     round
@@ -55,9 +57,12 @@ func newCall(ctx context.Context, t *Transport, r *Request) *call {
 	c := &call{t: t, r: r, pause: firstPause, failures: map[*server]error{}}
 	c.patience = cmp.Or(r.Patience, t.Patience())
 	c.deadline, c.silence = t.Now()+c.patience, c.patience/3
+	share := MaxWait // of the program's timeout
 	if deadline, ok := ctx.Deadline(); ok {
-		c.silence = min(c.silence, max(time.Until(deadline)/3, minSilence))
+		share = max(time.Until(deadline)/3, minSilence)
 	}
+	c.silence, c.askAgain = min(c.silence, share), min(FirstTimeout, share)
+	c.olderWait = min(max(min(share, (r.WaitsUntil-t.Now())/3), FirstTimeout), maxTimeout)
 	return c
 }
 

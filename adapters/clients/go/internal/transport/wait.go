@@ -9,8 +9,6 @@ import (
 const (
 	// MaxWait is the longest wait that a server accepts.
 	MaxWait = 24 * time.Hour
-	// askAgain is how long a server holds one attempt of a waiting claim.
-	askAgain = 2 * time.Second
 	// An attempt that ends this long after its timeout shows that the client was paused.
 	minClientPause = time.Second
 )
@@ -21,10 +19,10 @@ var errAskAgain = errors.New("the claim still waits")
 func (c *call) await(ctx context.Context, s *server, e exchange) (*response, error) {
 	began := c.t.Now()
 	c.deadline = min(c.deadline, began+c.patience)
-	due := min(began+askAgain, max(began, c.r.WaitsUntil))
+	due := min(began+c.askAgain, max(began, c.r.WaitsUntil))
 	end := due + min(c.timeout(), c.deadline-began)
 	if e.isOlderForm {
-		end = began + olderWait
+		end = began + c.olderWait
 	}
 	end = min(end, c.r.WaitsUntil+c.patience)
 	res, err := s.roundTripWithin(ctx, end-began, e)

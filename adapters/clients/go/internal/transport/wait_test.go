@@ -11,6 +11,9 @@ import (
 	"tenure.invalid/tenure.git/adapters/clients/go/internal/settings"
 )
 
+// askAgain is that of a call without a deadline.
+const askAgain = FirstTimeout
+
 var stillWaiting = Reply(202, "application/json", `{"ticket":"1"}`)
 
 // after answers when the client's clock has advanced.

@@ -15,6 +15,8 @@ export class Schedule {
     readonly askAgain: number;
     timeout: number;
     readonly #firstTimeout: number;
+    /** How long an attempt waits at an older server. If that hangs, time must be left for another. */
+    readonly #oldWait: number;
     readonly #patience: number;
     /** The time at which the request fails in any case. */
     readonly #deadline: number;
@@ -32,6 +34,7 @@ export class Schedule {
         this.timeout = Math.min(Math.max(Math.min(timeout, share, TIMEOUT_MS.first), 2 * latency), TIMEOUT_MS.most);
         this.#firstTimeout = this.timeout;
         this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
+        this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - now()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
         this.#patience = patience;
         this.#deadline = Math.min(key?.expires ?? Infinity, deadline);
         this.#waitEnd = now() + wait + silence;
@@ -47,12 +50,12 @@ export class Schedule {
 
     /** Whether the claim waits longer than an attempt at an older server, which is silent meanwhile. */
     get outlastsOldAttempt(): boolean {
-        return this.askAgain > 0 && this.#waitEnd - now() > ASK_AGAIN_MS.old;
+        return this.askAgain > 0 && this.#waitEnd - now() > this.#oldWait;
     }
 
     /** How long the next attempt may take. The time for which it asks to wait may exceed the patience. */
     timeOfAttempt({ wait, silence = 0 }: Request, isOldForm: boolean): number {
-        if (isOldForm && this.outlastsOldAttempt) return ASK_AGAIN_MS.old;
+        if (isOldForm && this.outlastsOldAttempt) return Math.min(this.#oldWait, this.#end - now());
         const waiting = wait ? Math.min(Math.max(this.#waitEnd - now(), 0), isOldForm ? Infinity : this.askAgain) : 0;
         return Math.min(waiting + Math.min(this.timeout + silence, this.left), this.#end - now());
     }

@@ -35,29 +35,43 @@ export function lists(source: Source, address: Address): boolean {
 export function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Source[] {
     const sources = [given, variables(env)];
     const named = bare(env["TENURE_CLIENT_FILE"]);
+    const files: Source[] = [];
+    const hasZone = () =>
+        [...sources, ...files.filter((file) => !isOfOtherCluster(file, sources))].some(
+            ({ zone }) => zone !== undefined,
+        );
     for (const place of [login(env), { file: named ?? MACHINE_FILE, isNamed: named !== undefined }]) {
-        const hasZone = sources.some(({ zone }) => zone !== undefined);
-        const file = place && readIfPresent(place, !hasZone || !sources.some(hasAddresses), log);
+        const file = place && readIfPresent(place, !hasZone() || !sources.some(hasAddresses), log);
         if (!file) continue;
-        const addresses = addressesIn(sources.find(hasAddresses) ?? {});
-        // During a rotation of the token key, the API keys of one cluster name two authorities.
-        if (addresses.some((address) => lists(file, address)) || !namesOtherAuthority(file, sources)) {
-            const mayBeTest = addresses.some((address) => address.isLoopback && !lists(file, address));
-            sources.push(mayBeTest ? { ...file, apiKey: undefined, discovery: undefined } : file);
-        } else if (file.zone && !hasZone) {
+        files.push(file);
+        const mayBeTest = addressesInUse(sources).some((address) => address.isLoopback && !lists(file, address));
+        if (!mayBeTest && !isOfOtherCluster(file, sources)) sources.push({ ...file, zone: undefined });
+    }
+    // Only the API key in use tells which file is about another cluster, so the zones come last.
+    for (const file of files) {
+        if (!isOfOtherCluster(file, sources)) sources.push({ ...file, apiKey: undefined, discovery: undefined });
+        else if (file.zone && sources.every(({ zone }) => zone === undefined)) {
             const effect = `its zone ${file.zone} does not apply. Set TENURE_ZONE to choose the zone`;
             log.warnOnce(`${file.file} is skipped, because its API key is of another cluster: ${effect}`);
         }
     }
+    const unused = given.zone === "" && sources.find(({ zone }) => zone)?.zone;
+    if (unused) log.warnOnce(`the empty option zone means the zone default, not ${unused}: name a zone, or omit it`);
     return sources;
+}
+
+function addressesInUse(sources: Source[]): Address[] {
+    return addressesIn(sources.find(hasAddresses) ?? {});
 }
 
 function addressesIn({ urls, endpoints }: Source): Address[] {
     return [...addressesOf(urls, { isNative: false }), ...addressesOf(endpoints, { isNative: true })];
 }
 
-function namesOtherAuthority(file: Source, earlier: Source[]): boolean {
-    const ours = authorityOf(earlier.find(({ apiKey }) => apiKey !== undefined));
+/** During a rotation of the token key, the API keys of one cluster name two authorities. So an address counts for more. */
+function isOfOtherCluster(file: Source, sources: Source[]): boolean {
+    if (addressesInUse(sources).some((address) => lists(file, address))) return false;
+    const ours = authorityOf(sources.find(({ apiKey }) => apiKey !== undefined));
     return ours !== undefined && ours !== (authorityOf(file) ?? ours);
 }
 

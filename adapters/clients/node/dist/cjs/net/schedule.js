@@ -14,6 +14,8 @@ class Schedule {
     askAgain;
     timeout;
     #firstTimeout;
+    /** How long an attempt waits at an older server. If that hangs, time must be left for another. */
+    #oldWait;
     #patience;
     /** The time at which the request fails in any case. */
     #deadline;
@@ -30,6 +32,7 @@ class Schedule {
         this.timeout = Math.min(Math.max(Math.min(timeout, share, exports.TIMEOUT_MS.first), 2 * latency), exports.TIMEOUT_MS.most);
         this.#firstTimeout = this.timeout;
         this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
+        this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - (0, time_js_1.now)()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
         this.#patience = patience;
         this.#deadline = Math.min(key?.expires ?? Infinity, deadline);
         this.#waitEnd = (0, time_js_1.now)() + wait + silence;
@@ -42,12 +45,12 @@ class Schedule {
     }
     /** Whether the claim waits longer than an attempt at an older server, which is silent meanwhile. */
     get outlastsOldAttempt() {
-        return this.askAgain > 0 && this.#waitEnd - (0, time_js_1.now)() > ASK_AGAIN_MS.old;
+        return this.askAgain > 0 && this.#waitEnd - (0, time_js_1.now)() > this.#oldWait;
     }
     /** How long the next attempt may take. The time for which it asks to wait may exceed the patience. */
     timeOfAttempt({ wait, silence = 0 }, isOldForm) {
         if (isOldForm && this.outlastsOldAttempt)
-            return ASK_AGAIN_MS.old;
+            return Math.min(this.#oldWait, this.#end - (0, time_js_1.now)());
         const waiting = wait ? Math.min(Math.max(this.#waitEnd - (0, time_js_1.now)(), 0), isOldForm ? Infinity : this.askAgain) : 0;
         return Math.min(waiting + Math.min(this.timeout + silence, this.left), this.#end - (0, time_js_1.now)());
     }

@@ -7,6 +7,7 @@ export class Schedule {
     askAgain;
     timeout;
     #firstTimeout;
+    #oldWait;
     #patience;
     #deadline;
     #waitEnd;
@@ -19,6 +20,7 @@ export class Schedule {
         this.timeout = Math.min(Math.max(Math.min(timeout, share, TIMEOUT_MS.first), 2 * latency), TIMEOUT_MS.most);
         this.#firstTimeout = this.timeout;
         this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
+        this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - now()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
         this.#patience = patience;
         this.#deadline = Math.min(key?.expires ?? Infinity, deadline);
         this.#waitEnd = now() + wait + silence;
@@ -30,11 +32,11 @@ export class Schedule {
         return Math.min(this.#waitEnd + this.#patience, this.#deadline);
     }
     get outlastsOldAttempt() {
-        return this.askAgain > 0 && this.#waitEnd - now() > ASK_AGAIN_MS.old;
+        return this.askAgain > 0 && this.#waitEnd - now() > this.#oldWait;
     }
     timeOfAttempt({ wait, silence = 0 }, isOldForm) {
         if (isOldForm && this.outlastsOldAttempt)
-            return ASK_AGAIN_MS.old;
+            return Math.min(this.#oldWait, this.#end - now());
         const waiting = wait ? Math.min(Math.max(this.#waitEnd - now(), 0), isOldForm ? Infinity : this.askAgain) : 0;
         return Math.min(waiting + Math.min(this.timeout + silence, this.left), this.#end - now());
     }

@@ -12,7 +12,7 @@ from .._settings.addresses import Address
 from .._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps
 from .._time import now
 from .hosts import Server
-from .messages import ME, TIMEOUT_MAX, Answer, Request, decode
+from .messages import FIRST_TIMEOUT, ME, TIMEOUT_MAX, Answer, Request, decode
 from .servers import Servers
 from .trust import key_for, trust_for, with_trust
 
@@ -41,6 +41,9 @@ class Attempts:
         # For a wait it is the first failure, so that a pause of the process leaves time to retry.
         self._patient_since = now() + request.poll if request.waits_until is None else math.inf
         self._time_for_all = min(servers.patience, request.ends - now())
+        # An older server is silent while a claim waits. If it hangs, time must be left for another.
+        share = (min(request.ends, request.waits_until or math.inf) - now()) / 3
+        self._old_wait = min(max(share, FIRST_TIMEOUT), TIMEOUT_MAX)
         # The factor of the first timeout.
         self._growth = 1
         self._traceparent = servers.trace()
@@ -171,7 +174,7 @@ class Attempts:
         request = self._request
         end = began + request.poll + timeout
         if request.waits_until is not None:
-            end = began + TIMEOUT_MAX if is_old else end
+            end = began + self._old_wait if is_old else end
             end = min(end, max(began, request.waits_until) + timeout)
         return min(end, request.ends)
 

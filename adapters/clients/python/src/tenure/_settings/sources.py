@@ -34,8 +34,12 @@ class Settings:
         self._file_of_key: SettingsFile | None = None
         # The file that gave the zone, if all addresses are on loopback and it lists none of them.
         self.foreign_zone_file: SettingsFile | None = None
-        for file in settings_files(lambda: not self._addresses or not self.zone):
+        files: list[SettingsFile] = []
+        for file in settings_files(lambda: not self._addresses or not self._has_zone(files)):
+            files.append(file)
             self._complete_from(file)
+        for file in files:  # only the key in use tells which file is about another cluster
+            self._take_zone_from(file)
         self.has_addresses = self._addresses is not None
         self.has_discovery = self._discovery is not False
         ca = ca or variable("TENURE_CA")
@@ -73,17 +77,24 @@ class Settings:
         authorities = {authority_of(theirs), authority_of(self.api_key.current())}
         return len(authorities - {""}) == 2
 
+    def _has_zone(self, files: list[SettingsFile]) -> bool:
+        zones = (file.zone for file in files if not self._is_about_another_cluster(file))
+        return bool(self.zone) or any(zones)
+
+    def _take_zone_from(self, file: SettingsFile) -> None:
+        if self.zone or not file.zone:
+            return
+        if self._is_about_another_cluster(file):
+            log_once(
+                f"{file.path} is skipped, because its API key is of another cluster: its zone "
+                f"{file.zone} does not apply. Set TENURE_ZONE to choose the zone"
+            )
+        else:
+            self.zone, self.foreign_zone_file = file.zone, file
+
     def _complete_from(self, file: SettingsFile) -> None:
         if self._is_about_another_cluster(file):
-            if file.zone and not self.zone:
-                log_once(
-                    f"{file.path} is skipped, because its API key is of another cluster: its zone "
-                    f"{file.zone} does not apply. Set TENURE_ZONE to choose the zone"
-                )
             return
-        if file.zone and not self.zone:
-            self.zone = file.zone
-            self.foreign_zone_file = file
         if any(_is_foreign(file, each) for each in self._given()):
             return  # a test's own server must not get the API key
         self._addresses = self._addresses or file.addresses

@@ -141,7 +141,8 @@ final class Claim {
                 // The grant has ended before the client could use it.
                 boolean isMissed =
                     failure.hasCode("over", "lost") && Time.now() < waitEnds + services.transport().patience();
-                boolean isResumed = failure.hasCode("closed") && services.transport().awaitResumption(deadline);
+                boolean isResumed = failure.hasCode("closed")
+                    && services.transport().awaitResumption(Math.min(deadline, waitEnds), isInterruptible);
                 if (!waitsLonger && !isMissed && !isResumed) {
                     throw failure;
                 }

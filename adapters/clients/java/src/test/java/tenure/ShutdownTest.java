@@ -94,6 +94,17 @@ class ShutdownTest extends ServerFixture {
     }
 
     @Test
+    void aWaitAfterSigtermEndsByItsTimeOrAnInterrupt() throws Exception {
+        client().lock(name, LONG);
+        Process program = start(Impatient.class, port());
+        awaitWaiters(1);
+        program.toHandle().destroy();
+        assertEquals("interrupted", program.inputReader().readLine());
+        assertEquals("closed", program.inputReader().readLine());
+        program.waitFor();
+    }
+
+    @Test
     void theExitWaitsForTheGraceAndForARelease() throws Exception {
         Relay relay = relay();
         Process program = start(Finisher.class, relay.port());
@@ -141,6 +152,36 @@ class ShutdownTest extends ServerFixture {
                 return null;
             });
             Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(work::get)));
+        }
+    }
+
+    /** Its lock keeps the client's hook running, and so its claims suspended. */
+    static final class Impatient {
+        private Impatient() { }
+
+        public static void main(String[] arguments) throws InterruptedException {
+            Client client = builder(Integer.parseInt(arguments[0])).closeGrace(Duration.ofHours(1)).build();
+            Thread main = Thread.currentThread();
+            Runtime.getRuntime().addShutdownHook(new Thread(new FutureTask<>(() -> {
+                while (!client.request("GET", "/v1/locks/" + arguments[1], Map.of()).get("waiting").equals(0L)) {
+                    Thread.yield();
+                }
+                main.interrupt();
+                return null;
+            })));
+            try (HeldLock own = client.lock(arguments[1] + "/own", LONG)) {
+                try {
+                    client.lock(arguments[1], LONG);
+                } catch (InterruptedException interrupt) {
+                    System.out.println("interrupted");
+                }
+                try {
+                    client.lock(arguments[1], LONG.maxWait(Duration.ofMillis(100)));
+                } catch (ClientClosedException closed) {
+                    System.out.println(closed.code());
+                }
+                own.check();
+            }
         }
     }
 

@@ -136,7 +136,7 @@ final class Call {
     /** An older server is silent while a claim waits. Its refusal of the next attempt shows that it runs. */
     private Outcome awaitGrant(boolean isOlderForm) throws InterruptedException {
         long began = Time.now();
-        long hold = Math.max(0, Math.min(isOlderForm ? Timeouts.MAX : Request.ASK_AGAIN, request.waitsUntil() - began));
+        long hold = Math.max(0, Math.min(request.holdTime(isOlderForm), request.waitsUntil() - began));
         long ends = timeouts.heldAttemptEnds(began, hold);
         while (!hasAttemptEnded() && Time.now() < ends) {
             await(this::hasAttemptEnded, ends);

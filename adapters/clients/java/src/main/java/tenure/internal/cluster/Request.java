@@ -14,7 +14,7 @@ import tenure.internal.settings.ApiKey;
 
 /** What all attempts of a request have in common. */
 public final class Request {
-    /** How long a server holds one attempt of a waiting claim. */
+    /** How long a server holds one attempt of a waiting claim, at most. */
     static final long ASK_AGAIN = 2 * SECOND;
 
     /** The rules by which a request is repeated. */
@@ -47,6 +47,7 @@ public final class Request {
     private boolean isInterruptible = true;
     private boolean triesOnce;
     private boolean mayHaveEffect;
+    private final long created = Time.now();
 
     public Request(Kind kind, String method, Target target) {
         this.kind = kind;
@@ -130,6 +131,13 @@ public final class Request {
         return method + " " + target.path();
     }
 
+    /** How long a healthy server is silent in one attempt of a claim. One that hangs must leave time for another. */
+    long holdTime(boolean isOlderForm) {
+        return isOlderForm
+            ? Math.min(Math.max((Math.min(deadline, waitsUntil) - created) / 3, ASK_AGAIN), Timeouts.MAX)
+            : Math.min(Math.max((deadline - created) / 3, SECOND / 2), ASK_AGAIN);
+    }
+
     void onPossibleEffect() {
         mayHaveEffect = true;
     }
@@ -195,7 +203,7 @@ public final class Request {
         if (isWaitingClaim()) { // without any wait, the refusal would be "held"
             fields.put("wait", Time.format(Math.max(waitsUntil - Time.now(), MILLISECOND)));
             if (!isOlderForm) {
-                fields.put("ask_again", Time.format(ASK_AGAIN));
+                fields.put("ask_again", Time.format(holdTime(false)));
             }
         }
         all.put("Content-Type", "application/json");

@@ -3,7 +3,9 @@ package tenure.internal.cluster;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
 import tenure.internal.base.Log;
 import tenure.internal.base.Threads;
@@ -90,8 +92,16 @@ public final class Transport {
     }
 
     /** Waits while claims are suspended. Returns whether they may go on. */
-    public boolean awaitResumption(long until) {
-        return !refusesWaits && Time.awaitUninterruptibly(resumption, until);
+    public boolean awaitResumption(long until, boolean isInterruptible) throws InterruptedException {
+        if (refusesWaits || !isInterruptible) {
+            return !refusesWaits && Time.awaitUninterruptibly(resumption, until);
+        }
+        try {
+            resumption.get(until - Time.now(), TimeUnit.NANOSECONDS);
+            return true;
+        } catch (ExecutionException | TimeoutException ended) {
+            return false;
+        }
     }
 
     public void close() {

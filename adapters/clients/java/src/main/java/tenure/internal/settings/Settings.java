@@ -20,6 +20,7 @@ public final class Settings {
     private Supplier<ApiKey> apiKey = () -> ApiKey.NONE;
     private Optional<String> ca = Optional.empty();
     private Source zoneSource;
+    private final List<Source> files = new ArrayList<>();
     private Optional<Boolean> discovery = Optional.empty();
 
     private Settings() { }
@@ -28,7 +29,9 @@ public final class Settings {
     public static Settings load(Map<String, ?> options, Optional<Map<String, String>> environment) {
         try {
             Settings settings = new Settings();
-            settings.add(Source.ofOptions(options));
+            Source given = Source.ofOptions(options);
+            settings.add(given);
+            settings.addZone(given);
             environment.ifPresent(settings::addEnvironmentAndFiles);
             settings.completeAddresses();
             return settings;
@@ -77,6 +80,7 @@ public final class Settings {
     private void addEnvironmentAndFiles(Map<String, String> environment) {
         Source variables = Source.ofEnvironment(environment);
         add(variables);
+        addZone(variables);
         Path configured = Path.of(environment.getOrDefault("XDG_CONFIG_HOME", ""));
         Path home = configured.isAbsolute() ? configured : Text.path("~/");
         Path login = home.resolve(configured.isAbsolute() ? "tenure/client.toml" : ".config/tenure/client.toml");
@@ -91,10 +95,12 @@ public final class Settings {
         variables.text("client_file").map(Text::path)
             .or(() -> Optional.of(MACHINE_FILE).filter(file -> !Text.isAbsent(file)))
             .ifPresent(this::addFile);
+        files.forEach(this::addZoneOfFile); // only the key in use tells which file is about another cluster
     }
 
     private boolean hasAddressesAndZone() {
-        return !addresses.isEmpty() && zoneSource != null;
+        return !addresses.isEmpty() && (zoneSource != null
+            || files.stream().anyMatch(file -> file.text("zone").isPresent() && !isOfAnotherCluster(file)));
     }
 
     private void addFile(Path path) {
@@ -102,19 +108,28 @@ public final class Settings {
             return;
         }
         Source file = Source.ofFile(path, warnings::add);
-        // While the token key is rotated, the keys of one cluster name two authorities.
-        if (addresses.stream().noneMatch(file::lists) && hasAnotherAuthority(file)) {
-            file.text("zone").filter(zone -> zoneSource == null).ifPresent(zone -> warnings.add(
-                path + " is skipped, because its API key is of another cluster: its zone " + zone
-                    + " does not apply. Set TENURE_ZONE to choose the zone"));
-        } else if (addresses.stream().anyMatch(file::omitsLoopback)) { // a test's own server must not get the key
-            addZone(file);
-        } else {
+        files.add(file);
+        // A test's own server must not get the key.
+        if (!isOfAnotherCluster(file) && addresses.stream().noneMatch(file::omitsLoopback)) {
             add(file);
         }
     }
 
-    private boolean hasAnotherAuthority(Source file) {
+    private void addZoneOfFile(Source file) {
+        if (!isOfAnotherCluster(file)) {
+            addZone(file);
+        } else if (zoneSource == null) {
+            file.text("zone").ifPresent(zone -> warnings.add(
+                file.file().orElseThrow() + " is skipped, because its API key is of another cluster: its zone " + zone
+                    + " does not apply. Set TENURE_ZONE to choose the zone"));
+        }
+    }
+
+    /** While the token key is rotated, the keys of one cluster name two authorities. So an address counts for more. */
+    private boolean isOfAnotherCluster(Source file) {
+        if (addresses.stream().anyMatch(file::lists)) {
+            return false;
+        }
         String own = apiKey().authority();
         return !own.isEmpty() && file.apiKey().flatMap(ApiKey::tryRead).map(ApiKey::authority)
             .filter(other -> !other.isEmpty() && !other.equals(own))
@@ -131,7 +146,6 @@ public final class Settings {
         }
         ca = ca.or(() -> source.text("ca"));
         discovery = discovery.or(source::discovery);
-        addZone(source);
     }
 
     private void addZone(Source source) {
