@@ -174,8 +174,11 @@ class Attempts:
         request = self._request
         end = began + request.poll + timeout
         if request.waits_until is not None:
-            end = began + self._old_wait if is_old else end
-            end = min(end, max(began, request.waits_until) + timeout)
+            last = max(began, request.waits_until) + timeout
+            if is_old:
+                is_last = request.waits_until <= began + self._old_wait
+                end = last if is_last else began + self._old_wait
+            end = min(end, last)
         return min(end, request.ends)
 
     def _keep_open(self, sent: _Sent | None) -> None:
