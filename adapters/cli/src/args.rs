@@ -1,7 +1,6 @@
 //! The options of the commands of `tenure`.
 
 use crate::output::print::OutputFormat;
-use crate::output::suggested_commands::has_flag;
 use clap::{Args, Subcommand};
 use parsers::{parse_endless_wait, parse_pid, parse_session_grace, parse_wait_timeout, parse_zone};
 use rustix::process::Pid;
@@ -86,12 +85,18 @@ pub(crate) fn resolve_root_path(flag: Option<PathBuf>) -> Option<PathBuf> {
     flag.or(path.map(PathBuf::from))
 }
 
+/// Whether this value of the argument comes from `--zone ''`, and not from a blank variable.
+pub(crate) fn is_empty_zone_option(zone: &str) -> bool {
+    zone.is_empty() && std::env::var_os("TENURE_ZONE").is_none_or(|value| !is_blank(&value))
+}
+
 impl ServiceArgs {
     /// The zone of `--zone` or its variable. An empty variable counts as unset, and `--zone ''` means
     /// `default`, as scripts for version 0.3.0 expect.
     pub(crate) fn given_zone(&self) -> Option<&str> {
         match self.zone.as_deref()? {
-            "" => has_flag("--zone").then_some("default"),
+            zone if is_empty_zone_option(zone) => Some("default"),
+            "" => None,
             zone => Some(zone),
         }
     }

@@ -132,7 +132,7 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     Login(login::LoginArgs),
     /// Delete the saved API key.
     Logout,
-    /// Show your user name, your permissions, and the addresses and zone in use.
+    /// Show your user and permissions, the addresses and the zone.
     Whoami(ServiceOutputArgs),
     /// Manage users, their API keys and their permissions.
     #[command(subcommand)]

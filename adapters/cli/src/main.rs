@@ -19,7 +19,7 @@ use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _};
 use commands::command_line_parser::ambiguous_arguments;
 use commands::{Cli, CliCommand, run};
 use output::exit::{Code, Exit};
-use output::suggested_commands::{CLUSTER_WIDE, has_flag};
+use output::suggested_commands::CLUSTER_WIDE;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -131,13 +131,7 @@ fn init_credentials(
         }
         done => done?,
     }
-    let unused = connect::credentials::settings().zone();
-    let is_empty = matches!(zone, Ok(Some(zone)) if zone.is_empty()) && has_flag("--zone");
-    if let Some(unused) = unused.filter(|it| is_empty && *it != "default") {
-        connect::notes::warn_once(&format!(
-            "an empty --zone means the zone default, not {unused}: name a zone, or leave the option out"
-        ));
-    }
+    connect::credentials::warn_of_empty_zone(zone.ok().flatten().map(String::as_str));
     Ok(())
 }
 

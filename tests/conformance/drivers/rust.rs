@@ -12,7 +12,6 @@ use tenure_client::{
 };
 use tenure_rt::sync::{mpsc, oneshot};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
-use tokio::signal::unix::{SignalKind, signal};
 
 /// The length of a step of the work under a lock.
 const STEP: Duration = Duration::from_millis(20);
@@ -373,7 +372,7 @@ fn main() -> std::io::Result<()> {
     });
     tenure_rt::block_on(async {
         let outlives_sigterm = std::env::var_os("OUTLIVES_SIGTERM").is_some();
-        let _handler = outlives_sigterm.then(|| signal(SignalKind::terminate()));
+        let _handler = outlives_sigterm.then(tenure_rt::signal::StopSignals::listen);
         let mut driver = Driver::default();
         while let Some(request) = requests.recv().await {
             driver.begin(request);

@@ -177,6 +177,16 @@ pub(crate) fn settings() -> &'static ClientSettings {
     CREDENTIALS.get().map_or(&NONE, |access| &access.settings)
 }
 
+/// Tells which zone of the settings `--zone ''` sets aside. `given` is the value of that argument.
+pub(crate) fn warn_of_empty_zone(given: Option<&str>) {
+    let unused = settings().zone().filter(|zone| *zone != "default");
+    if let Some(unused) = unused.filter(|_| given.is_some_and(crate::args::is_empty_zone_option)) {
+        notes::warn_once(&format!(
+            "an empty --zone means the zone default, not {unused}: name a zone, or leave the option out"
+        ));
+    }
+}
+
 /// Whether this process is an operator with the token key.
 pub(crate) fn is_root_operator() -> bool {
     CREDENTIALS.get().is_some_and(|access| access.is_root)

@@ -28,7 +28,9 @@ impl ServiceArgs {
             resolve_root_path(self.root.clone()).as_deref(),
             &EndpointList::flatten(&self.endpoints),
             self.given_zone().is_some(),
-        )
+        )?;
+        credentials::warn_of_empty_zone(self.zone.as_deref());
+        Ok(())
     }
 
     /// The native endpoints of the servers: those that the user gave, or else known ones.

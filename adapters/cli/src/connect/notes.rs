@@ -92,7 +92,7 @@ pub(super) fn set_members(members: &Members) -> bool {
 }
 
 /// Prints a warning about the settings, unless that was done before.
-pub(crate) fn warn_once(text: &str) {
+pub(super) fn warn_once(text: &str) {
     let mut notes = lock(&NOTES);
     if notes.warnings.insert(text.to_owned()) {
         notes.save();

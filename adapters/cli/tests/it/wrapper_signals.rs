@@ -346,6 +346,7 @@ fn a_command_that_may_not_be_ended_is_told_of() {
         "lock", "job", "--", &sudo, "--reuid", "0", "sh", "-c", &script,
     ]);
     command.env("TENURE_ENDPOINTS", &service.endpoint);
+    command.env("XDG_CONFIG_HOME", "/nonexistent"); // that user may not enter the home of root
     command.stdin(Stdio::piped()).stderr(Stdio::piped());
     let mut locked = command.spawn().expect("it runs");
     let mut errors = BufReader::new(locked.stderr.take().expect("it is piped")).lines();

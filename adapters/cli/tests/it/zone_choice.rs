@@ -25,9 +25,15 @@ fn the_zone_of_the_file_applies_at_a_loopback_address_that_it_does_not_list() {
         let refusal = fails(here, &format!("{tenure} {line}"));
         assert!(refusal.contains("unknown-zone"), "{line}: {refusal}");
     }
-    let in_default = run(here, &format!("{tenure} acquire a --zone ''"));
-    assert!(in_default.status.success(), "{}", printed(&in_default));
-    assert!(printed(&in_default).contains("zone default, not prod"));
+    for line in ["acquire a --zone ''", "lock b --zone '' -- true"] {
+        let in_default = run(
+            here,
+            &format!("{WITH_FILE} TENURE_ENDPOINTS={at} tenure {line}"),
+        );
+        let text = printed(&in_default);
+        assert!(in_default.status.success(), "{text}");
+        assert_eq!(text.matches("zone default, not prod").count(), 1, "{text}");
+    }
     let lost = fails(
         here,
         &format!("{WITH_FILE} tenure whoami --endpoints 127.0.0.1:1 --patience 100ms"),

@@ -28,10 +28,7 @@ pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
         terminal_safe_text(format!("{zone} (from {zone_from})"))
     );
     // Wrong settings are a likely cause.
-    let mut me = answered.map_err(|mut exit| {
-        exit.message = format!("{}\n{lines}", exit.message);
-        exit
-    })?;
+    let mut me = answered.inspect_err(|_| eprintln!("{lines}"))?;
     if view.output == OutputFormat::Json {
         if let Some(fields) = me.as_object_mut() {
             let client = json!({
