@@ -19,7 +19,7 @@ from pathlib import Path
 
 import java_manual
 import sites
-from cases import CASES, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
+from cases import CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
 from cluster import Cluster
 from program import ENVIRONMENT, Program, installed
 from scene import Clusters, Driver, Refused, Scene, Unsafe
@@ -36,6 +36,7 @@ RELEASES = ROOT / "tests/released/releases.txt"
 CASE_SECONDS = 150
 CHECK_SECONDS = 300
 CASES_AT_ONCE = 40
+HEAVY_CASES_AT_ONCE = 6
 # A site takes about a quarter of a core.
 SITES_AT_ONCE = 5
 # The factors of the ttls in the rounds of the cases.
@@ -131,7 +132,7 @@ class Run:
             and not any(self.skips(need, title) for need in NEEDS.get(play[1], ()))
         ]
 
-    async def cases(self, plays: list[Play]) -> None:
+    async def cases(self, plays: list[Play], at_once: int = CASES_AT_ONCE) -> None:
         """Plays the cases, and then, when the machine has less to do, those that were too slow."""
         clients = installed(self.room)
         async with contextlib.AsyncExitStack() as ending:
@@ -162,7 +163,7 @@ class Run:
             for pace in PACES:
                 waiting = iter(left.copy())
                 left.clear()
-                await asyncio.gather(*(work(waiting, pace) for _ in range(CASES_AT_ONCE)))
+                await asyncio.gather(*(work(waiting, pace) for _ in range(at_once)))
 
     async def stop(self, driver: Driver) -> None:
         await driver.program.stop()
@@ -349,12 +350,13 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         checks += [run.java_checks(), run.installed_tests("java")] if "java" in drivers else []
         checks += [run.test("runner::late_holders", a_late_holder_is_never_excused)]
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
-        if plays := run.plays([case for case in CASES if case not in SLOW], drivers):
+        if plays := run.plays([case for case in CASES if case not in SLOW + HEAVY], drivers):
             await start(clusters.plain, clusters.secure)
             await run.cases(plays)
             for cluster in (clusters.plain, clusters.secure):
                 cluster.stop()  # even idle servers take processor time
         await run.cases(run.plays(SLOW, drivers))
+        await run.cases(run.plays(HEAVY, drivers), HEAVY_CASES_AT_ONCE)
         await run.sites(drivers)  # alone, since servers without processor time lose their quorum
     finally:
         for name, cluster in vars(clusters).items():

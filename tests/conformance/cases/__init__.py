@@ -21,9 +21,9 @@ from . import (
     withdrawals,
     zones,
 )
-from .rules import CASES, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
+from .rules import CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
 
-__all__ = ["CASES", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
+__all__ = ["CASES", "HEAVY", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
 __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
 __all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
 __all__ += ["withdrawals", "zones"]

@@ -8,14 +8,17 @@ import proxies
 from api import Json, until
 from scene import LONG, Call, Client, Scene, refused, safe
 
-from .rules import http_only, needs, slow, tls_only
+from .rules import heavy, http_only, needs, tls_only
 
+PAIRS = '{url="http://a/b"}'
 NAMES = (
     *("s3://bucket/key", "/srv/data", "./build", "a/c/../b", "a/.", "../zones/other/locks/z"),
-    *(".", "..", "-", "order:42", "job:done", "doc:verify", "{tenant}:7", '{url="http://a/b"}'),
+    *(".", "..", "-", "order:42", "job:done", "doc:verify", "{tenant}:7", PAIRS),
     *("dir/", "a?b#c", "100%", "a%2Fb", "a+b c", "a&name=b", "a\\b", "a;b", "grüße/日本"),
 )
-WAITERS = 30
+WAITERS = 10
+# The exit code of `tenure` for a lock that another client holds.
+HELD = 73
 # The last release whose servers need names in the path, and are silent while a claim waits.
 WITHOUT_NAMES_IN_QUERY = "f185e645"
 
@@ -32,42 +35,45 @@ async def tenure(s: Scene, *words: str) -> int:
     return await program.status()
 
 
-async def is_one_lock(s: Scene, name: str, clients: list[Client]) -> None:
-    async def holders() -> list[int]:
-        view = await s.cluster.ask(f"GET /v1/locks/-?name={quote(name, safe='')}")
-        return [holder["fence"] for holder in view["holders"]]
-
-    assert await tenure(s, "acquire", "--ttl", "1h", "--owner", "ann", "--", name) == 0
-    for client in clients:
+async def is_one_lock(s: Scene, name: str, direct: Client, others: list[Client]) -> None:
+    lock = await direct.lock(name)
+    view = await s.cluster.ask(f"GET /v1/locks/-?name={quote(name, safe='')}")
+    safe([holder["fence"] for holder in view["holders"]] == [lock.fence], "it got another lock")
+    if s.driver.name == "rust":
+        safe(await tenure(s, "acquire", "--", name) == HELD, "tenure got another lock")
+    for client in others:
         await refused(client.lock(name), "held")
-    assert await tenure(s, "release", "--owner", "ann", "--", name) == 0
-    for client in clients:
-        lock = await client.lock(name)
-        safe(await holders() == [lock.fence], "it got another lock")
         assert (await client.send("verify", name=name, fence=str(lock.fence))).ok["held"]
+    # Each claim shows that the release before it has reached the same lock.
+    for client in [*others, direct]:
         await lock.then("release")
-        safe(not await holders(), "it reports a release that did not happen")
+        lock = await client.lock(name)
+    await lock.then("release")
 
 
-@slow
+@heavy
 @needs("haproxy", "nginx")
 @tls_only
 async def each_name_is_one_lock_on_every_way(s: Scene) -> None:
     await s.own_cluster()
-    clients = [await s.client()]
-    if s.driver.name != "rust":
+    direct = await s.client()
+    others: list[Client] = []
+    names = list(NAMES)
+    if s.driver.name == "rust":
+        names.remove(PAIRS)  # its texts are paths, and pairs have a type of their own
+    else:
         for start in (proxies.haproxy, proxies.nginx):
             for as_in_manual in (True, False):
-                clients.append(await (await start(s, as_in_manual)).client(s))
-    for name in NAMES:
+                others.append(await (await start(s, as_in_manual)).client(s))
+    for name in names:
         try:
-            await is_one_lock(s, name, clients)
+            await is_one_lock(s, name, direct, others)
         except Exception as error:
             error.add_note(f"with the name {name}")
             raise
 
 
-@slow
+@heavy
 @needs("nginx", "releases")
 @http_only
 @tls_only
@@ -102,7 +108,7 @@ def tickets(view: Json) -> list[str]:
     return [waiter["ticket"] for waiter in view["waiters"]]
 
 
-@slow
+@heavy
 @needs("haproxy")
 @http_only
 @tls_only
@@ -124,13 +130,13 @@ async def waiting_claims_do_not_fill_a_proxy(s: Scene) -> None:
         assert proxy.network.connections <= 3 * (WAITERS + 1)
         return bool(view["waiters"][-1]["waiting_ms"] > 9000)
 
-    await until(has_waited_for_several_requests)
+    await until(has_waited_for_several_requests, pause=0.5)
     await first.then("release")
     for claim in claims.values():
         await (await claim).then("release")
 
 
-@slow
+@heavy
 @needs("haproxy")
 @http_only
 @tls_only

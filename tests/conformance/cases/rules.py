@@ -11,6 +11,7 @@ from scene import Call, Scene, Unsafe, safe
 
 Case = Callable[[Scene], Awaitable[None]]
 CASES: list[Case] = []
+HEAVY: list[Case] = []
 LEFT_OUT: set[tuple[Case, str]] = set()
 NEEDS: dict[Case, tuple[str, ...]] = {}
 OF_README: list[Case] = []
@@ -52,6 +53,12 @@ def of_readme(function: Case) -> Case:
 def slow(function: Case) -> Case:
     """Plays a case after those with short ttls. It needs another mark, and a cluster of its own."""
     SLOW.append(function)
+    return function
+
+
+def heavy(function: Case) -> Case:
+    """Like `slow`, for a case that keeps the processor busy. Only a few of these run at once."""
+    HEAVY.append(function)
     return function
 
 

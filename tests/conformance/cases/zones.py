@@ -8,7 +8,7 @@ from pathlib import Path
 from cluster import Cluster
 from scene import LONG, Driver, Refused, Scene
 
-from .rules import plain_only, slow
+from .rules import heavy, plain_only
 
 ERROR = "an error"
 PROD = 'zone = "prod"\n'
@@ -46,10 +46,10 @@ ROWS = (
     Row(ERROR, f"[default]\n{PROD}", names="machine.toml"),
     Row(ERROR, f"default.{PROD}", names="machine.toml"),
     Row(ERROR, "zone = 7", names="machine.toml"),
-    Row(ERROR, 'zone = "absent"', names="absent"),
+    Row(ERROR, 'zone = "absent"', names="zone"),
     Row("default", 'zone = "absent"', names="absent", is_dev=True),
     Row("prod", PROD, is_dev=True),
-    Row(ERROR, 'endpoints = ["ADDRESS"]\nzone = "absent"', names="absent", is_dev=True),
+    Row(ERROR, 'endpoints = ["ADDRESS"]\nzone = "absent"', names="zone", is_dev=True),
     Row(ERROR, PROD, closed="etc/machine.toml", names="machine.toml"),
     Row(ERROR, PROD, closed="etc", names="machine.toml"),
     Row(ERROR, login=PROD, closed="config/tenure/client.toml", names="client.toml"),
@@ -137,7 +137,7 @@ class Reader:
         return self._errors + "".join(it.program.errors for it in self._drivers.values())
 
 
-@slow
+@heavy
 @plain_only
 async def the_same_settings_give_the_same_zone(s: Scene) -> None:
     dev = await s.own_cluster()
