@@ -60,6 +60,8 @@ type KeyReader = dyn Fn(&Path) -> io::Result<String>;
 pub struct Sources {
     arguments: Layer,
     variables: Box<Variables>,
+    /// Finds the home in the database of accounts.
+    account_home: Box<dyn Fn() -> Option<PathBuf>>,
     read_key: Box<KeyReader>,
     login_text: Option<String>,
     reads_user: bool,
@@ -77,13 +79,17 @@ impl Debug for Sources {
 impl Sources {
     /// The variables of this process, and the files that they lead to.
     pub fn of_process() -> Self {
-        Self::with_variables(|name| std::env::var_os(name))
+        Self {
+            account_home: Box::new(std::env::home_dir),
+            ..Self::with_variables(|name| std::env::var_os(name))
+        }
     }
 
     pub(crate) fn with_variables(variables: impl Fn(&str) -> Option<OsString> + 'static) -> Self {
         Self {
             arguments: Layer::empty(Origin::Arguments),
             variables: Box::new(variables),
+            account_home: Box::new(|| None),
             read_key: Box::new(api_key_in),
             login_text: None,
             reads_user: true,
@@ -197,8 +203,8 @@ impl Sources {
                     files.push(*file);
                 }
                 Found::Unreadable(error) if is_needed => return Err(error),
-                Found::ForeignHome(warning) if is_needed => settings.warnings.push(warning),
-                Found::Nothing | Found::Unreadable(_) | Found::ForeignHome(_) => {}
+                Found::IgnoredLogin(warning) if is_needed => settings.warnings.push(warning),
+                Found::Nothing | Found::Unreadable(_) | Found::IgnoredLogin(_) => {}
             }
         }
         // Only the API key in use tells which file is about another cluster.

@@ -7,14 +7,15 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 const MACHINE_FILE: &str = "/etc/tenure/client.toml";
+const LOGIN_IN_HOME: &str = ".config/tenure/client.toml";
 
 /// What is at the place of a file.
 pub(super) enum Found {
     Nothing,
     File(Box<Layer>),
     Unreadable(io::Error),
-    /// The process may not enter its home, as after `sudo -u`. The text is a warning.
-    ForeignHome(String),
+    /// The process has no `HOME`, or may not enter it, as after `sudo -u`. The text is a warning.
+    IgnoredLogin(String),
 }
 
 /// Where the login is.
@@ -31,19 +32,18 @@ impl Sources {
             let file = home.join::<&str>(file);
             home.is_absolute().then_some(LoginPlace { home, file })
         };
-        place("XDG_CONFIG_HOME", "tenure/client.toml")
-            .or_else(|| place("HOME", ".config/tenure/client.toml"))
+        place("XDG_CONFIG_HOME", "tenure/client.toml").or_else(|| place("HOME", LOGIN_IN_HOME))
     }
 
     pub(super) fn read_login(&self) -> io::Result<Found> {
         let Some(LoginPlace { home, file }) = self.login_place() else {
-            return Ok(Found::Nothing);
+            return Ok(self.find_login_without_home());
         };
         let text = self.login_text.clone();
         match text.map_or_else(|| fs::read(&file), |text| Ok(text.into_bytes())) {
             Ok(bytes) => parse(Origin::Login, &file, &bytes),
             Err(error) if is_not_found(&error) => Ok(Found::Nothing),
-            Err(_) if is_closed(&home) => Ok(Found::ForeignHome(format!(
+            Err(_) if is_closed(&home) => Ok(Found::IgnoredLogin(format!(
                 "{} and its zone are ignored, because this process may not enter {}. Set HOME to the home of this account, and unset XDG_CONFIG_HOME",
                 file.display(),
                 home.display()
@@ -53,6 +53,18 @@ impl Sources {
                 Ok(Found::Unreadable(explain(&error, &file, cure)))
             }
         }
+    }
+
+    /// A service without `HOME` may rely on the machine's file, so it does not use its account's login.
+    /// Python, Node.js and Java do, and their jobs could be in another zone.
+    fn find_login_without_home(&self) -> Found {
+        let file = (self.account_home)().map(|home| home.join(LOGIN_IN_HOME));
+        file.filter(|it| it.exists()).map_or(Found::Nothing, |file| {
+            Found::IgnoredLogin(format!(
+                "{} and its zone are ignored, because HOME is not set. Set HOME, or TENURE_ENDPOINTS and TENURE_ZONE",
+                file.display()
+            ))
+        })
     }
 
     pub(super) fn read_machine_file(&self) -> io::Result<Found> {

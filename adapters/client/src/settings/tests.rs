@@ -258,3 +258,19 @@ fn an_error_names_its_place_and_shows_no_secret() {
     files.write("machine.toml", b"\xff\xfez\0");
     assert!(files.error(&[]).contains("UTF-16"));
 }
+
+#[test]
+fn a_login_that_is_ignored_for_lack_of_home_gets_a_warning() {
+    let machine = Machine::new("", "");
+    let read = || {
+        let file = |name: &str| (name == "TENURE_CLIENT_FILE").then(|| "/dev/null".into());
+        let home = machine.0.path().to_owned();
+        let mut sources = Sources::with_variables(file);
+        sources.account_home = Box::new(move || Some(home.clone()));
+        sources.read().expect("the settings are valid").warnings
+    };
+    assert!(read().is_empty());
+    std::fs::create_dir_all(machine.0.path().join(".config/tenure")).expect("there is room");
+    machine.write(".config/tenure/client.toml", "zone = 'prod'");
+    assert!(read()[0].contains("HOME is not set"));
+}

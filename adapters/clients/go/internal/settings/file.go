@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -15,6 +16,9 @@ import (
 
 // machineFile is a variable for tests.
 var machineFile = "/etc/tenure/client.toml"
+
+// currentAccount is a variable for tests.
+var currentAccount = user.Current
 
 var settingNames = []string{"endpoints", "urls", "api_key", "zone", "discovery"}
 
@@ -26,12 +30,20 @@ func readLogin() (*source, error) {
 		name = ".config/" + name
 	}
 	if !filepath.IsAbs(folder) {
+		// A service without HOME may rely on the machine's file, so it only gets a warning.
+		if account, err := currentAccount(); err == nil {
+			path := filepath.Join(account.HomeDir, name)
+			if _, err := os.Stat(path); err == nil {
+				const cure = "%s: HOME is not set: set it, or TENURE_ENDPOINTS and TENURE_ZONE"
+				return &source{unreadable: fmt.Errorf(cure, path), isIgnoredLogin: true}, nil
+			}
+		}
 		return &source{}, nil
 	}
 	s, err := readFile(filepath.Join(folder, name), false)
 	if err == nil && s.unreadable != nil {
 		_, refusal := os.Stat(folder + "/.")
-		s.isOfAnotherAccount = errors.Is(refusal, fs.ErrPermission)
+		s.isIgnoredLogin = errors.Is(refusal, fs.ErrPermission)
 	}
 	return s, err
 }

@@ -37,14 +37,14 @@ type Settings struct {
 
 // A source is the arguments, the environment or a file. Zero values are absent.
 type source struct {
-	urls, endpoints    []Address
-	apiKey, ca, zone   string
-	discovery          *bool
-	file               string // its path, if it is a file
-	warnings           []string
-	followsAddresses   bool  // an earlier source has given them
-	unreadable         error // why its file could not be read
-	isOfAnotherAccount bool  // the process may not even enter the home directory
+	urls, endpoints  []Address
+	apiKey, ca, zone string
+	discovery        *bool
+	file             string // its path, if it is a file
+	warnings         []string
+	followsAddresses bool  // an earlier source has given them
+	unreadable       error // why its file could not be read
+	isIgnoredLogin   bool  // the process has no HOME, or may not enter it
 }
 
 // Load takes each setting from the first source that has it.
@@ -103,7 +103,7 @@ func (s *Settings) chooseZone(sources []*source) (*source, error) {
 	chosen := &source{}
 	for _, from := range sources {
 		switch isNeeded := s.Zone == "" || !from.followsAddresses; {
-		case isNeeded && from.isOfAnotherAccount:
+		case isNeeded && from.isIgnoredLogin:
 			s.Warnings = append(s.Warnings, fmt.Sprintf("the login is skipped, and any zone in it: %v", from.unreadable))
 		case isNeeded && from.unreadable != nil:
 			return nil, from.unreadable

@@ -3,6 +3,7 @@ package settings
 import (
 	"fmt"
 	"os"
+	"os/user"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -210,4 +211,14 @@ func TestAKeyFileIsReadAgain(t *testing.T) {
 	Equal(t, s.APIKey(), "tnr_old")
 	m.write(file, "tnr_new")
 	Equal(t, s.APIKey(), "tnr_new")
+}
+
+func TestALoginThatIsIgnoredForLackOfHomeGetsAWarning(t *testing.T) {
+	m := newMachine(t)
+	t.Setenv("HOME", "")
+	currentAccount = func() (*user.User, error) { return &user.User{HomeDir: m.root}, nil }
+	t.Cleanup(func() { currentAccount = user.Current })
+	Equal(t, len(Must(Load(Arguments{})).Warnings), 0)
+	m.write(m.login, `zone = "prod"`)
+	Equal(t, strings.Contains(Must(Load(Arguments{})).Warnings[0], "HOME is not set"), true)
 }
