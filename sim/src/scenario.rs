@@ -534,6 +534,7 @@ impl Plan {
                 forget_ppm: 80_000,
                 duplicate_ppm: 30_000,
                 hang_up_ppm: 10_000,
+                asks_again: false,
                 crash_ppm: 1_000,
                 vanish_ppm: 0,
                 forge_ppm: 20_000,

@@ -94,6 +94,8 @@ pub struct LoadKnobs {
     pub duplicate_ppm: u64,
     /// How often a connection breaks while a request is in progress.
     pub hang_up_ppm: u64,
+    /// Whether most clients repeat a claim when they are told of its offer, as the HTTP libraries do.
+    pub asks_again: bool,
     /// How often a client decides to crash.
     pub crash_ppm: u64,
     /// How often a client crashes just after it sent a claim for a static lock.

@@ -123,6 +123,8 @@ pub(crate) struct Context {
     claimant: Option<Box<Bound>>,
     /// When the request arrived. The time for a change counts from here, also after a query.
     arrived: Option<HostTime>,
+    /// Whether the client repeats its claim after the status 202.
+    asks_again: bool,
     /// The number of the renewal that a renewal follows.
     previous_renewal: Option<u32>,
     /// Whether an earlier answer to the request was dropped, because it found no room.
@@ -156,6 +158,7 @@ impl Context {
             is_dry_run: dry_run::take_explain_flag(&mut head.parts),
             claimant: None,
             previous_renewal: None,
+            asks_again: false,
             is_repeated: false,
             warnings: Vec::new(),
             head: Arc::new(head),
@@ -375,6 +378,11 @@ impl Context {
         Self { arrived, ..self }
     }
 
+    /// The context of a claim, whose client may repeat it after the status 202.
+    pub(crate) fn with_asks_again(self, asks_again: bool) -> Self {
+        Self { asks_again, ..self }
+    }
+
     /// The context of a renewal that follows the one with this number.
     pub(crate) fn with_previous_renewal(self, follows: Option<u32>) -> Self {
         Self {
@@ -473,6 +481,7 @@ impl Context {
                 arrived: self.arrived,
                 sent_after: parse_sent_after(self.headers())?,
                 follows: self.previous_renewal,
+                asks_again: self.asks_again,
             },
             ask: match self.unknown_zone_name() {
                 Some(zone) => ClientRequest::Elsewhere {

@@ -391,6 +391,7 @@ impl Client {
             arrived: None,
             sent_after: pending.sent_after,
             follows: pending.options.follows,
+            asks_again: false,
         };
         self.link.on_request_sent();
         self.connection.write_timed_request(

@@ -66,6 +66,7 @@ impl Machine {
             Operation::Confirm { ticket } => {
                 self.confirm_offer((zone, *ticket), command.command_id, events)
             }
+            Operation::ExtendOffer { ticket } => self.extend_offer(zone, *ticket),
             Operation::ExpireOffer { ticket, until } => self.expire_offer(zone, *ticket, *until),
             Operation::CallerLeft {
                 ticket,
@@ -229,6 +230,7 @@ impl Machine {
                 no_grants_lost(self.plan_config_change(origin, command, change)?)
             }
             Operation::Confirm { .. }
+            | Operation::ExtendOffer { .. }
             | Operation::ExpireOffer { .. }
             | Operation::Detach { .. }
             | Operation::CallerLeft { .. }

@@ -140,9 +140,9 @@ impl Node {
                     self.on_command_answered(slot, command_id, &waiting, answer);
                 }
             }
-            Event::Offered { ticket } | Event::PassedOver { ticket } => {
-                // The caller is still connected: the ticket becomes a grant, or returns to its
-                // position in the queue (rule 32).
+            Event::Offered { ticket } => self.on_ticket_offered(slot, ticket),
+            Event::PassedOver { ticket } => {
+                // The caller is still connected, so the ticket returns to its position (rule 32).
                 if let Some(zone) = self.pending.awaited_ticket_zone(ticket) {
                     self.propose_internal(zone, Operation::Confirm { ticket });
                 }
@@ -262,7 +262,7 @@ impl Node {
         self.attach_session_connection(caller.zone, tag, &answer);
         if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = &answer {
             self.pending
-                .add_ticket_waiter(*ticket, tag, caller, command_id.seq);
+                .add_ticket_waiter(*ticket, tag, caller, command_id.seq, self.now);
         }
         if let Answer::Offered { ticket } = answer {
             self.propose_internal(caller.zone, Operation::Confirm { ticket });

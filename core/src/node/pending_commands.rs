@@ -29,6 +29,7 @@ mod abandoned_commands;
 mod caller_index;
 mod disconnect_reports;
 mod lane_occupancy;
+mod offer_answers;
 pub(super) mod offer_timers;
 mod proposed_command;
 pub(super) mod restart_cleanup;
@@ -200,9 +201,14 @@ impl PendingCommands {
         tag: Tag,
         caller: &ReplyTo,
         number: u64,
+        now: HostTime,
     ) {
         let waiters = self.tickets.entry(ticket).or_default();
-        (waiters.zone, waiters.converts) = (caller.zone, caller.converts);
+        waiters.zone = caller.zone;
+        waiters.converts = caller.converts;
+        // One caller that would not repeat its claim is enough to confirm each offer.
+        let others_repeat = waiters.tags.is_empty() || waiters.repeatable_since.is_some();
+        waiters.repeatable_since = (caller.asks_again && others_repeat).then_some(now);
         waiters.last_request = waiters.last_request.max(number);
         waiters
             .tags

@@ -254,6 +254,11 @@ schema! { operations [
         /// The ticket that is offered its locks.
         ticket: TicketId,
     },
+    /// Give the client of an offered ticket time to repeat its claim. Only servers send this.
+    ExtendOffer {
+        /// The ticket that is offered its locks.
+        ticket: TicketId,
+    },
     /// End an offer that was not confirmed in time. Only the leader sends this.
     ExpireOffer {
         /// The ticket that is offered its locks.
@@ -337,6 +342,7 @@ impl Operation {
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
             Self::ExpireOffer { .. } => Level::VERSION_0_3,
+            Self::ExtendOffer { .. } => Level::VERSION_0_4,
             Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
             | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
         })
@@ -369,7 +375,8 @@ impl Operation {
             Self::Kill(kill) => kill.cause.check(),
             Self::Write(write) => write.check(),
             Self::ReportFailure { reason, .. } => check_reason(reason),
-            Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } | Self::ExpireOffer { .. } => {
+            Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } | Self::ExpireOffer { .. }
+            | Self::ExtendOffer { .. } => {
                 let is_own = (client == RetryIdentity::None).then_some(());
                 is_own.ok_or("only servers can send this command")
             }

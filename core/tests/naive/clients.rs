@@ -330,9 +330,14 @@ impl Clients {
         })
     }
 
-    fn offer_expiry(&mut self, ticket: u8, is_present_offer: bool) -> Option<Command> {
-        let picked = self.pick_ticket(ticket);
+    /// Ends an offer, or extends it.
+    fn offer_expiry(&mut self, number: u8, is_present_offer: bool) -> Option<Command> {
+        let picked = self.pick_ticket(number);
         let (zone, ticket) = picked.filter(|_| self.level >= Level::VERSION_0_3)?;
+        if self.level >= Level::VERSION_0_4 && number % 3 == 1 {
+            let extension = Operation::ExtendOffer { ticket };
+            return Some(self.command_from(&Sender::Anonymous, zone, extension));
+        }
         let until = match is_present_offer {
             true => ClusterTime::MAX,
             false => ClusterTime::ZERO,

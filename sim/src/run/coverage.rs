@@ -251,6 +251,7 @@ marks! {
     PassedOver = Case "claim_passed_over_without_its_caller",
     StaticGrantUnheard = Case "static_grant_ends_unheard",
     OfferLapsed = Case "ticket_ended_without_its_caller",
+    ClaimRepeatedForOffer = Case "claim_repeated_for_its_offer",
     OfferExpired = Case "offer_ended_by_the_leader",
     MaximumChanged = Case "limit_got_another_maximum",
     LimitRemoved = Case "limit_removed",

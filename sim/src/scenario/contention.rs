@@ -26,6 +26,7 @@ impl Plan {
         load.read_ppm = 50_000;
         load.hang_up_ppm = rand.log_uniform(10_000, 300_000);
         load.crash_ppm = 5_000;
+        load.asks_again = true;
         (load.many_ppm, load.modes_ppm, load.delay_ppm) = (0, 0, 0);
         (load.convert_ppm, load.reenter_ppm) = (0, 0);
         self.lines = true;

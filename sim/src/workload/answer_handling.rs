@@ -211,10 +211,13 @@ impl Client {
             return;
         };
         if let Answer::Queued { ticket, .. } = answer {
-            (op.ticket, op.queued) = (Some(*ticket), slot);
-        }
-        if matches!(answer, Answer::Queued { .. } | Answer::Offered { .. }) {
+            op.ticket = Some(*ticket);
+            op.queued = slot;
             return;
+        }
+        if matches!(answer, Answer::Offered { .. }) {
+            scene.marks.hit(Mark::ClaimRepeatedForOffer);
+            return self.send_attempt(id, scene);
         }
         let Some(op) = self.finish_operation(id, scene) else {
             return;

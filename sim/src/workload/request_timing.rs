@@ -23,6 +23,12 @@ impl Client {
             arrived: None,
             sent_after: is_dated.then_some(self.last_slot),
             follows,
+            asks_again: self.knobs.asks_again
+                && self.index % 3 != 1
+                && matches!(
+                    (&op.kind, op.request.client),
+                    (OpKind::Acquire(_), RetryIdentity::Key(_))
+                ),
         }
     }
 

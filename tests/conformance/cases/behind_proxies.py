@@ -146,11 +146,11 @@ async def a_killed_waiter_loses_its_turn_although_the_proxy_does_not_tell(s: Sce
     first = await (await s.client()).lock(s.name)
     doomed = await proxy.client(s, own_process=True)
     doomed.lock(s.name, wait_ms=LONG)
-    [dead] = tickets(await s.sees(lambda view: view["waiting"]))
+    # A request that has just arrived would get the lock at once.
+    await s.sees(lambda view: any(it["waiting_ms"] > 500 for it in view["waiters"]))
     second = (await proxy.client(s)).lock(s.name, wait_ms=LONG)
     await s.sees(lambda view: view["waiting"] == 2)
     await doomed.driver.program.stop()
     async with asyncio.timeout(10):
-        await s.sees(lambda view: tickets(view)[0] != dead)
         await first.then("release")
-        await second
+        assert (await second).fence == first.fence + 1, "the dead client got the lock"

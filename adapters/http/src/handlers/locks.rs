@@ -84,6 +84,7 @@ pub(crate) async fn acquire_lock_set(
         return Err(Problem::missing_field("Idempotency-Key", detail));
     }
     let ask_again = claim.ask_again_interval(client)?;
+    let context = context.with_asks_again(ask_again.is_some());
     let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
     let heartbeat = Heartbeat::choose(claim.deadlines, is_connected)?;
     let limited = claim.limits.clone();

@@ -48,7 +48,7 @@ struct GatewayState {
 }
 
 /// What has arrived since the sorting task last ran. The number of calls limits its size: each call
-/// has at most two replies, and disconnects once.
+/// has few replies, and disconnects once.
 #[derive(Default)]
 struct Mailbox {
     replies: Vec<(u64, Box<Reply>)>,

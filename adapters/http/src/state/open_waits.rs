@@ -13,13 +13,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::ids::{RequestId, Slot, TicketId, ZoneId};
+use tenure_core::base::limits::{ANSWER_MS, OFFER_MS};
 use tenure_core::config::Identity;
 use tenure_core::protocol::command::Acquire;
 use tenure_rt::sync::oneshot;
 use tenure_rt::{clock, lock, spawn};
 
-/// How long a parked call waits for the next attempt.
-pub(crate) const PARKING_TIME: Duration = Duration::from_secs(2);
+/// How long a parked call waits for the next attempt. It ends before an offer does, or the log would
+/// take this server for unresponsive.
+pub(crate) const PARKING_TIME: Duration = Duration::from_millis(OFFER_MS - ANSWER_MS);
 
 /// What all attempts of a claim have in common.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]

@@ -6,6 +6,7 @@ use crate::api::router::Router;
 use crate::state::open_waits::PARKING_TIME;
 use http::Method;
 use std::time::Duration;
+use tenure_core::base::limits::REQUEST_FRESHNESS;
 use tenure_rt::{clock, select};
 
 const LOCK: &str = "/v1/locks/a";
@@ -56,8 +57,9 @@ fn a_grant_that_ends_between_two_requests_is_not_given() {
         let first = world.post(LOCK).await;
         assert_eq!(world.post_with(SHORT_WAIT, BOB).await.status, 202);
         world.release_grant(&first).await;
-        world.wait_for_queue(LOCK, 0).await;
-        let fence = &world.get(LOCK).await.json()["holders"][0]["fence"];
+        // An attempt without `ask_again` leaves the first call parked, which gets the grant too.
+        let granted = world.post_with("/v1/locks/a?holder=bob&wait=1m", BOB).await;
+        let fence = &granted.json()["fence"];
         let force = format!("{LOCK}:force-unlock?fence={fence}&hard=true&reason=test");
         assert_eq!(world.post(&force).await.status, 200);
         assert_eq!(world.post_with(SHORT_WAIT, BOB).await.str("code"), "over");
@@ -137,6 +139,26 @@ fn a_client_that_does_not_ask_again_delays_no_other() {
         world.release_grant(&first).await;
         assert_eq!(world.post(LOCK).await.status, 200);
         assert_eq!(world.post_with(SHORT_WAIT, BOB).await.str("ticket"), ticket);
+    });
+}
+
+#[test]
+fn only_a_new_request_gets_the_lock_after_a_long_wait() {
+    test(async {
+        let world = World::real().await;
+        let first = world.post(LOCK).await;
+        let long_wait = SHORT_WAIT.replace("10ms", "50s");
+        let release = async {
+            world.wait_for_queue(LOCK, 1).await;
+            clock::sleep(2 * REQUEST_FRESHNESS).await;
+            world.release_grant(&first).await;
+            std::future::pending().await
+        };
+        let told = select! { biased; got = world.post_with(&long_wait, BOB) => got, never = release => never };
+        assert_eq!(told.status, 202, "{}", told.text);
+        assert_eq!(told.json()["position"], 0);
+        assert!(world.get(LOCK).await.json()["holders"][0].is_null());
+        assert_eq!(world.post_with(&long_wait, BOB).await.str("holder"), "bob");
     });
 }
 

@@ -131,6 +131,29 @@ impl Machine {
         })
     }
 
+    /// Begins the time of an offer anew, for a client that has to come back. The later deadline makes
+    /// it another offer, which the leader's first timer does not end.
+    pub(in crate::machine) fn extend_offer(
+        &mut self,
+        zone: ZoneId,
+        id: TicketId,
+    ) -> Result<Answer, Refusal> {
+        let offered = self.find_open_offer(zone, id, ClusterTime::MAX);
+        let at = offered.ok_or(Refusal::NoSuchTicket)?;
+        let timeout = Duration::from_millis(OFFER_MS);
+        let until = self
+            .stamp
+            .plus(timeout + Duration::from_millis(OFFER_RESERVE_MS));
+        self.update_and_requeue_ticket(at, |ticket| ticket.deadline = until);
+        self.new_offers.push(OpenOffer {
+            zone,
+            ticket: id,
+            until,
+            timeout,
+        });
+        Ok(Answer::Offered { ticket: id })
+    }
+
     /// Lets an offer end with the next entry, so that a confirmation in this one still counts.
     pub(in crate::machine) fn expire_offer(
         &mut self,

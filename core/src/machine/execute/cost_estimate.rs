@@ -103,6 +103,7 @@ impl Machine {
             Operation::Renew { .. }
             | Operation::KeepAlive { .. }
             | Operation::Unheard(_)
+            | Operation::ExtendOffer { .. }
             | Operation::ExpireOffer { .. }
             | Operation::OpenSession { .. }
             | Operation::Detach { .. }

@@ -29,6 +29,8 @@ pub(in crate::node) struct ReplyTo {
     pub(in crate::node) deadline: Deadline,
     /// The renewal that the request follows.
     pub(in crate::node) follows: Option<u32>,
+    /// Whether the caller repeats its claim when it is told of an offer.
+    pub(in crate::node) asks_again: bool,
     /// Whether a caller made the request, and not this server itself.
     pub(in crate::node) is_request: bool,
     /// Whether the caller converts a grant that it holds. It relies on the lock, so the new grant

@@ -2,6 +2,7 @@
 
 use super::PendingCommands;
 use crate::base::ids::{Tag, TicketId, ZoneId};
+use crate::base::time::HostTime;
 use crate::config::Identity;
 use crate::protocol::command::RetryIdentity;
 use alloc::collections::BTreeMap;
@@ -18,6 +19,8 @@ pub(in crate::node) struct TicketWaiters {
     pub(in crate::node) tags: BTreeMap<Tag, (RetryIdentity, Identity)>,
     /// The number of the last request for the ticket.
     pub(super) last_request: u64,
+    /// When the log answered the last request, if its client repeats it when told of an offer.
+    pub(super) repeatable_since: Option<HostTime>,
 }
 
 /// A ticket for which no caller of this server waits any more.

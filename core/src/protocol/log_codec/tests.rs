@@ -183,6 +183,15 @@ fn golden_offer_expiry() {
 }
 
 #[test]
+fn golden_offer_extension() {
+    let ticket = TicketId::new(1);
+    let command = command(RetryIdentity::None, Operation::ExtendOffer { ticket });
+    let bytes = encode(&command);
+    assert_eq!(hex(&bytes), "0303616e6e000205ac02310101");
+    assert_eq!(decode(&bytes), Ok(command));
+}
+
+#[test]
 fn every_cut_and_every_addition_is_refused() {
     for (operation, _) in samples() {
         let bytes = encode(&command(session_client(), operation));

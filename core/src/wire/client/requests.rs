@@ -196,6 +196,7 @@ pub(super) fn read_request(
             arrived: None,
             sent_after: Field::get(registers, n::SENT_AFTER)?,
             follows: Field::get(registers, n::RENEWAL)?,
+            asks_again: false,
         },
         ask: if zone.is_none() {
             let zone = registers.text(n::ZONE).cloned().unwrap_or_default();

@@ -54,6 +54,7 @@ impl Clients {
         let own = matches!(
             command.operation,
             Operation::Confirm { .. }
+                | Operation::ExtendOffer { .. }
                 | Operation::ExpireOffer { .. }
                 | Operation::Detach { .. }
                 | Operation::CallerLeft { .. }

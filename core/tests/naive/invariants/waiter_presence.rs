@@ -123,6 +123,9 @@ impl Ledger {
                 }
             }
             Operation::ExpireOffer { .. } => return waiting.ends = self.now + 1,
+            Operation::ExtendOffer { .. } => {
+                return waiting.ends = self.now + (OFFER_MS + OFFER_RESERVE_MS) * MS;
+            }
             Operation::Confirm { .. } => {}
             _ => {
                 waiting

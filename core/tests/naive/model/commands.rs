@@ -63,6 +63,7 @@ impl Zone {
                 self.serve(now, limits, seen, emitted);
                 self.confirm(*ticket, command.command_id, now, reported, emitted)
             }
+            Operation::ExtendOffer { ticket } => self.extend_offer(*ticket, now),
             Operation::ExpireOffer { ticket, until } => {
                 self.expire_offer(*ticket, until.as_nanos(), now)
             }
@@ -425,6 +426,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         Operation::Detach { .. }
         | Operation::CallerLeft { .. }
         | Operation::Unheard { .. }
+        | Operation::ExtendOffer { .. }
         | Operation::ExpireOffer { .. } => command.client == RetryIdentity::None,
         Operation::Pass { .. }
         | Operation::SetLimit { .. }
@@ -532,6 +534,7 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         Operation::Renew { .. }
         | Operation::Detach { .. }
         | Operation::Confirm { .. }
+        | Operation::ExtendOffer { .. }
         | Operation::ExpireOffer { .. }
         | Operation::CallerLeft { .. }
         | Operation::Unheard { .. }

@@ -135,6 +135,15 @@ impl Zone {
 
     /// The leader lets an offer end with the next entry.
     pub(super) fn expire_offer(&mut self, id: TicketId, until: Nanos, now: Nanos) -> Answer {
+        self.set_offer_end(id, until, now + 1)
+    }
+
+    /// The client of an offer gets the time to come back.
+    pub(super) fn extend_offer(&mut self, id: TicketId, now: Nanos) -> Answer {
+        self.set_offer_end(id, Nanos::MAX, now + (OFFER_MS + OFFER_RESERVE_MS) * MS)
+    }
+
+    fn set_offer_end(&mut self, id: TicketId, until: Nanos, end: Nanos) -> Answer {
         let mut offers = self
             .tickets
             .iter_mut()
@@ -142,7 +151,7 @@ impl Zone {
         let Some(ticket) = offers.find(|one| one.id == id && one.until <= until) else {
             return Answer::Refused(Refusal::NoSuchTicket);
         };
-        ticket.until = now + 1;
+        ticket.until = end;
         Answer::Offered { ticket: id }
     }
 

@@ -153,7 +153,12 @@ impl LogReplay {
                 *refusal == Refusal::ItemTaken || !self.items.must_exist(*item)
             }
             // The claim has ended, which the client's server may learn only from this answer.
-            (_, Operation::Confirm { .. } | Operation::ExpireOffer { .. }) => true,
+            (
+                _,
+                Operation::Confirm { .. }
+                | Operation::ExtendOffer { .. }
+                | Operation::ExpireOffer { .. },
+            ) => true,
             _ => false,
         };
         let stands = !self.dedup.is_first_refusal(command) || stands;

@@ -76,8 +76,8 @@ impl LogReplay {
                 answer: other,
             } => command_id.node == node && command_id.boot == boot && other == answer,
             Event::Ended { answer: other, .. } => other == answer,
-            Event::Offered { .. }
-            | Event::PassedOver { .. }
+            Event::Offered { ticket } => *answer == Answer::Offered { ticket: *ticket },
+            Event::PassedOver { .. }
             | Event::Lost { .. }
             | Event::SessionExpired { .. }
             | Event::Revoked { .. }

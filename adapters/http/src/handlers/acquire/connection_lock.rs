@@ -5,7 +5,7 @@
 //! and the grant too, is sent only if the lease outlasts the trust that it gives.
 
 use crate::context::{Context, next_answer_with_token};
-use crate::handlers::acquire::wait::{await_final_answer, claim_result_response};
+use crate::handlers::acquire::wait::{await_turn, claim_result_response};
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::response::streamed_body::with_streamed_body;
@@ -101,7 +101,7 @@ pub(crate) async fn acquire_while_connected(
         match context.await_first_answer(&mut call).await? {
             (Answer::Queued { ticket, .. } | Answer::Offered { ticket }, ..) => {
                 let _waits = context.count_as_waiting();
-                await_final_answer(&mut call, ticket).await
+                await_turn(&mut call, ticket).await
             }
             ended => Ok(ended),
         }

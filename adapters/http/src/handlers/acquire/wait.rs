@@ -103,12 +103,15 @@ impl Context {
                 position: Some(position),
                 slot,
             },
-            (Answer::Offered { ticket }, _, slot) => WaitingCall {
-                call,
-                ticket,
-                position: None,
-                slot,
-            },
+            (Answer::Offered { ticket }, _, slot) => {
+                let waiting = WaitingCall {
+                    call,
+                    ticket,
+                    position: None,
+                    slot,
+                };
+                return Ok(self.announce_offer(waiting, options.client));
+            }
             decided => return claim_result_response(self, decided, None, options.warnings),
         };
         Box::pin(self.await_ticket(waiting, options)).await
@@ -136,9 +139,12 @@ impl Context {
             }
         };
         select! { biased;
-            ended = await_final_answer(&mut waiting.call, waiting.ticket) => {
-                return claim_result_response(self, ended?, waiting.position, options.warnings);
-            }
+            turn = await_turn(&mut waiting.call, waiting.ticket) => return match turn? {
+                (Answer::Offered { .. }, _, slot) => {
+                    Ok(self.announce_offer(WaitingCall { slot, ..waiting }, options.client))
+                }
+                ended => claim_result_response(self, ended, waiting.position, options.warnings),
+            },
             () = is_to_ask_again => {}
             // The log ends the wait (rule 32). If it does not, return the position.
             () = clock::sleep(timeout) => {
@@ -152,6 +158,20 @@ impl Context {
             attempt.park(waiting, options.content);
         }
         updated.map(|()| response)
+    }
+
+    /// Tells a client with `ask_again` that its turn has come. Its next attempt goes through the log,
+    /// and gets the lock.
+    fn announce_offer(&self, mut waiting: WaitingCall, client: RetryIdentity) -> Response {
+        waiting.position = Some(0);
+        let response = ticket_response(&waiting, client);
+        if let Some(id) = self.wait_id(client) {
+            self.state()
+                .open_waits
+                .begin_attempt(id)
+                .park(waiting, None);
+        }
+        response
     }
 
     /// Asks the node for the position. So a client also learns if the node hangs, or serves no clients.
@@ -193,14 +213,14 @@ fn ticket_response(waiting: &WaitingCall, client: RetryIdentity) -> Response {
     lock_bodies::ticket_response(waiting.ticket, waiting.position, is_retryable, waiting.slot)
 }
 
-/// The answer that ends the wait for `ticket`.
-pub(crate) async fn await_final_answer(
+/// The answer that ends the wait for `ticket`. Only a claim with `ask_again` is told of its offer.
+pub(crate) async fn await_turn(
     call: &mut Call,
     ticket: TicketId,
 ) -> Result<AnswerWithToken, Problem> {
     loop {
         match next_answer_with_token(call).await? {
-            (Answer::Queued { ticket: same, .. } | Answer::Offered { ticket: same }, ..) => {
+            (Answer::Queued { ticket: same, .. }, ..) => {
                 assert!(same == ticket, "one request has one ticket");
             }
             decided => return Ok(decided),

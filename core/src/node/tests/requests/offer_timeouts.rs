@@ -1,7 +1,7 @@
 //! The time for the answer to an offer starts when servers can know of the offer.
 
 use super::*;
-use crate::base::limits::{ANSWER_MS, OFFER_MS};
+use crate::base::limits::{ANSWER_MS, OFFER_MS, REQUEST_FRESHNESS};
 use crate::node::tests::snapshots::{acquire_locks, cluster_without_log_cache};
 
 const ANSWER: Duration = Duration::from_millis(ANSWER_MS);
@@ -146,4 +146,80 @@ fn a_polling_client_that_has_missed_its_offer_is_told_to_repeat_its_claim() {
     world.submit(3, key(1), acquire("a", 600_000));
     world.run(MS);
     assert_eq!(position(&mut world), 1);
+}
+
+/// Sends a claim whose client repeats it when told to.
+fn submit_repeatable(world: &mut World, node: u64) -> Tag {
+    let (tag, mut input) = world.request(key(1), acquire("a", 600_000));
+    if let Input::Request { request, .. } = &mut input {
+        request.timing.asks_again = true;
+    }
+    world.step(node, input);
+    world.run(MS);
+    tag
+}
+
+/// Releases the lock when the request of the first waiter, which is repeatable, has this age.
+fn release_to_repeatable(world: &mut World, age: Duration) -> Line {
+    let held = world.submit(1, RetryIdentity::None, acquire("a", 0));
+    world.run(MS);
+    let held = proof(&grant(world, held));
+    let first = submit_repeatable(world, 2);
+    let second = world.submit(2, key(2), acquire("a", 600_000));
+    world.run(age);
+    world.submit(1, RetryIdentity::None, ClientRequest::release(held.clone()));
+    world.run(MS);
+    Line {
+        held,
+        first,
+        second,
+    }
+}
+
+#[test]
+fn a_fresh_request_gets_the_lock_without_a_round_trip() {
+    let mut world = cluster();
+    let line = release_to_repeatable(&mut world, REQUEST_FRESHNESS / 2);
+    assert!(is_granted(&world, line.first));
+}
+
+#[test]
+fn a_slow_client_gets_its_offer_by_repeating_the_claim_at_any_server() {
+    for node in 1..=3 {
+        let mut world = cluster();
+        let line = release_to_repeatable(&mut world, REQUEST_FRESHNESS * 2);
+        world.run(Duration::from_millis(OFFER_MS) - ANSWER);
+        assert!(matches!(world.answer(line.first), Answer::Offered { .. }));
+        let repeated = submit_repeatable(&mut world, node);
+        assert!(is_granted(&world, repeated), "{node}");
+    }
+}
+
+#[test]
+fn a_client_that_does_not_repeat_its_claim_is_passed_over() {
+    for is_reported in [true, false] {
+        let mut world = cluster();
+        let line = release_to_repeatable(&mut world, REQUEST_FRESHNESS * 2);
+        let third = world.submit(3, key(3), acquire("a", 600_000));
+        let tag = line.first;
+        match is_reported {
+            true => world.step(
+                2,
+                Input::Gone {
+                    tag,
+                    returns: false,
+                },
+            ),
+            false => world.isolate(2),
+        }
+        world.run(Duration::from_millis(if is_reported {
+            1
+        } else {
+            OFFER_MS + 10
+        }));
+        assert!(is_granted(
+            &world,
+            if is_reported { line.second } else { third }
+        ));
+    }
 }

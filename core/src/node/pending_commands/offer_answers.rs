@@ -1,0 +1,41 @@
+//! Answers the offers to claims that wait at this server (rule 32).
+//!
+//! An open connection does not prove that a client is alive: HAProxy by default keeps it open after the
+//! client has died. So a client that can repeat its claim is told to do so, and only that request
+//! confirms the offer. A request that has just arrived is proof enough, which saves the round trip on
+//! a lock that changes hands quickly.
+
+use crate::base::feature_level::Level;
+use crate::base::ids::{Slot, TicketId};
+use crate::base::limits::REQUEST_FRESHNESS;
+use crate::node::Node;
+use crate::node::output::Reply;
+use crate::protocol::answer::Answer;
+use crate::protocol::command::Operation;
+
+impl Node {
+    pub(in crate::node) fn on_ticket_offered(&mut self, slot: Slot, ticket: TicketId) {
+        let Some(waiters) = self.pending.tickets.get(&ticket) else {
+            return;
+        };
+        let zone = waiters.zone;
+        let fresh_until = waiters
+            .repeatable_since
+            .map(|it| it.plus(REQUEST_FRESHNESS));
+        let needs_proof = fresh_until.is_some_and(|until| until < self.now);
+        if !needs_proof || self.machine.level() < Level::VERSION_0_4 {
+            return self.propose_internal(zone, Operation::Confirm { ticket });
+        }
+        self.propose_internal(zone, Operation::ExtendOffer { ticket });
+        for tag in self.pending.remaining_waiters(ticket) {
+            let reply = Reply::Decided {
+                answer: Answer::Offered { ticket },
+                token: None,
+                item: None,
+                slot,
+                unheard: None,
+            };
+            self.reply(tag, reply);
+        }
+    }
+}
