@@ -12,6 +12,7 @@ pub mod log_codec;
 pub(crate) mod schema;
 pub mod selector;
 pub mod session_name;
+pub mod tag_edit;
 pub mod tags;
 pub mod worker_request;
 

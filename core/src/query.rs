@@ -32,6 +32,7 @@ pub use limits_and_queues::{
 };
 pub use lock_search::LockSearch;
 pub(crate) use lock_view::lock_text_bytes;
+pub use pool_search::PoolSearch;
 pub use session_contents::SessionContents;
 pub use session_list::{SessionPage, SessionQuery};
 pub use sort_order::Order;
@@ -47,6 +48,7 @@ mod lock_list;
 mod lock_search;
 mod lock_view;
 mod page_search;
+mod pool_search;
 mod session_contents;
 mod session_list;
 mod sort_order;

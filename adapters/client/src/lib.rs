@@ -33,6 +33,7 @@ mod handover;
 mod limits;
 mod lock_request;
 mod options;
+mod pools;
 mod queries;
 mod renewal;
 mod resume_session;
@@ -47,6 +48,7 @@ pub use error::Error;
 pub use guard::{Guard, NotTransferred};
 pub use lock_request::LockRequest;
 pub use options::{Options, SessionOptions, api_key_in};
+pub use pools::EditedTags;
 pub use queries::{Seen, Servers};
 pub use renewal::{Renewal, Renewed};
 pub use resume_session::Resumed;
@@ -71,6 +73,7 @@ pub use tenure_core::protocol::answer::{Blocker, Grant};
 pub use tenure_core::protocol::command::{Acquire, Cause, Force, Kill, Lifetime, Mode, Write};
 pub use tenure_core::protocol::key::{Key, Value};
 pub use tenure_core::protocol::lock_set::{LockSet, Part, PartsError};
+pub use tenure_core::protocol::tag_edit::TagEdit;
 pub use tenure_core::protocol::tags::Tags;
 pub use tenure_core::query::{
     ChannelOrder, Claim, EventId, EventPage, EventQuery, Group, HolderView, ItemFailure, ItemState,

@@ -14,7 +14,7 @@ use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::{Key, KeyError, KeyKind};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::protocol::tags::Tags;
-use tenure_core::query::ItemView;
+use tenure_core::query::{ItemView, Selector};
 use tenure_core::wire::client::Explained;
 use tenure_core::wire::codes;
 use tenure_rt::clock::{self, millis};
@@ -44,6 +44,9 @@ pub struct LockRequest {
     value: Option<Bytes>,
     owner: Option<Bytes>,
     at_least_ms: Option<u64>,
+    /// The labels of a pool, whose locks replace `key`.
+    pool: Option<Selector>,
+    count: u8,
 }
 
 impl LockRequest {
@@ -70,7 +73,52 @@ impl LockRequest {
             value: None,
             owner: None,
             at_least_ms: None,
+            pool: None,
+            count: 1,
         }
+    }
+
+    pub(crate) fn with_pool(mut self, labels: Selector) -> Self {
+        self.pool = Some(labels);
+        self
+    }
+
+    /// Takes this many locks of a [pool](Client::lock_from_pool) or of the [alternatives](Self::or) at
+    /// once, as one grant.
+    pub const fn count(mut self, count: u8) -> Self {
+        self.count = count;
+        self
+    }
+
+    /// Names the locks of the pool, if the request is for one. The search counts towards the timeout.
+    async fn resolve_pool(&mut self) -> Result<(), Error> {
+        let Some(labels) = self.pool.clone() else {
+            return Ok(());
+        };
+        let began = clock::now();
+        let search = Box::pin(self.client.find_pool_locks(
+            labels,
+            self.tolerates.clone(),
+            self.count,
+        ));
+        let found = match self.timeout {
+            Some(timeout) => clock::timeout(timeout, search).await,
+            None => Some(search.await),
+        };
+        let mut keys = found
+            .ok_or(Failed::TimedOut { sent: false })??
+            .into_iter()
+            .map(Ok);
+        self.key = keys.next().ok_or(Error::Confused)?;
+        self.alternatives.extend(keys);
+        self.timeout = self
+            .timeout
+            .map(|it| it.saturating_sub(clock::now().since(began)));
+        Ok(())
+    }
+
+    const fn is_for_any(&self) -> bool {
+        self.pool.is_some() || !self.alternatives.is_empty()
     }
 
     /// The same request for another first lock.
@@ -294,7 +342,8 @@ impl LockRequest {
     }
 
     /// Makes the claim. A claim for an item of a work queue also gets that item.
-    pub(crate) async fn send_claim(self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
+    pub(crate) async fn send_claim(mut self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
+        self.resolve_pool().await?;
         let client = self.client.clone();
         let renew = self.renew;
         let at_least_ms = self.at_least_ms;
@@ -320,7 +369,8 @@ impl LockRequest {
     /// # Errors
     ///
     /// No server answered.
-    pub async fn explain(self) -> Result<Seen<Explained>, Error> {
+    pub async fn explain(mut self) -> Result<Seen<Explained>, Error> {
+        self.resolve_pool().await?;
         let client = self.client.clone();
         client
             .explain(ClientRequest::Acquire(self.into_acquire_request()?))
@@ -329,9 +379,12 @@ impl LockRequest {
 
     fn into_acquire_request(self) -> Result<Acquire, Error> {
         Ok(Acquire {
-            any: (!self.alternatives.is_empty()).then_some(0),
+            any: self.is_for_any().then_some(0),
             life: self.effective_lifetime()?,
-            parts: self.lock_set()?.with_owner(self.owner),
+            parts: self
+                .lock_set()?
+                .with_owner(self.owner)
+                .with_count((self.count != 1).then_some(self.count)),
             wait_ms: millis(self.wait),
             holder: self.holder,
             reentrant: self.reentrant,
@@ -356,7 +409,7 @@ impl LockRequest {
     /// The locks that the request names, each with its mode.
     fn lock_set(&self) -> Result<LockSet, Error> {
         let invalid = |detail| Error::Failed(Failed::Invalid(detail));
-        if !self.alternatives.is_empty() && (self.overlaps || !self.extra_locks.is_empty()) {
+        if self.is_for_any() && (self.overlaps || !self.extra_locks.is_empty()) {
             let detail = "a claim for any one of several locks can't also take other locks or overlapping pairs";
             return Err(invalid(detail));
         }

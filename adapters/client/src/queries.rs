@@ -3,7 +3,7 @@
 use crate::client_handle::Client;
 use crate::error::Error;
 use crate::watch::Watching;
-use tenure_core::base::ids::{NodeId, Slot, TicketId};
+use tenure_core::base::ids::{Fence, NodeId, Slot, TicketId};
 use tenure_core::base::limits::WATCH_MS_MAX;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::client::ClientCall;
@@ -108,6 +108,17 @@ impl Client {
     /// No server answered.
     pub async fn list_stale(&self, listing: Listing) -> Result<Seen<Page>, Error> {
         seen!(self, ClientRequest::Stale(Query::List(listing)), Locks)
+    }
+
+    /// Tells more about a holder that a refusal names: the first lock of the grant with this fence, with
+    /// that holder alone. `None` if the grant has ended, or the user may not read its locks.
+    ///
+    /// # Errors
+    ///
+    /// The server is older than version 0.4, or none answered.
+    pub async fn find_holder(&self, fence: Fence) -> Result<Option<LockView>, Error> {
+        let seen = seen!(self, ClientRequest::Stale(Query::Holder { fence }), Locks)?;
+        Ok(seen.value.locks.into_iter().next())
     }
 
     /// The position of a waiting claim, the clients before it, and about how long it will wait.

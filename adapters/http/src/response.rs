@@ -1,5 +1,6 @@
 //! Builds responses: documents, errors, receipts and streamed bodies.
 
+pub(crate) mod blocking_holder;
 pub(crate) mod dry_run;
 pub(crate) mod json_document;
 pub(crate) mod limit_bodies;

@@ -63,7 +63,7 @@ impl Claim {
         self
     }
 
-    /// A lease that lasts for `ttl` after the grant and each renewal: 0.5 s to 24 h.
+    /// A lease that lasts for `ttl` after the grant and each renewal: 0.5 s to 30 days.
     pub fn ttl(mut self, ttl: Duration) -> Self {
         let ttl_ms = millis(ttl);
         self.lifetime = Lifetime::Lease { ttl_ms };

@@ -211,8 +211,11 @@ pub const SESSION_SERVERS_MAX: usize = 16;
 
 /// The shortest ttl: twice the longest grace after a change of leader.
 pub const TTL_MS_MIN: u64 = 500;
-/// The longest ttl, 24 hours. A lock that should last longer is taken without a ttl.
+/// The longest ttl of a session, and the longest minimum time: 24 hours. Below level 5 it also bounds leases.
 pub const TTL_MS_MAX: u64 = 24 * 3_600_000;
+/// The longest ttl of a lease, 30 days.
+pub const LEASE_MS_MAX: u64 = 30 * TTL_MS_MAX;
+const _: () = assert!(LEASE_MS_MAX < 1 << 32, "a grant stores its ttl in 32 bits");
 /// The longest period of a rate limit. Each grant in it keeps a record.
 pub const RATE_PERIOD_MS_MAX: u64 = 24 * 3_600_000;
 /// The most prefixes with taints in one zone.

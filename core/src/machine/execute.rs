@@ -34,7 +34,7 @@ impl Machine {
         let refused = |refusal| (Answer::Refused(refusal), None);
         let answer = match &command.operation {
             Operation::Acquire(acquire) => {
-                let open = self.narrow_any_of_claim((zone, &command.principal), acquire);
+                let open = self.narrow_any_of_claim(zone, &command.principal, acquire);
                 let done = open
                     .and_then(|open| self.execute_acquire(origin, command, &open, from, events));
                 if let Ok((_, Some(RequestOutcome::Waiting(ticket)))) = done {
@@ -55,7 +55,7 @@ impl Machine {
                 at_least_ms,
             } => self.release_at_least(zone, key, *fence, *at_least_ms, events),
             Operation::Adopt { key, fence } => {
-                let done = self.adopt_grant(zone, key, *fence, from, events);
+                let done = self.adopt_grant(command, key, *fence, from, events);
                 return done.unwrap_or_else(refused);
             }
             Operation::Transfer { key, fence, to } => {
@@ -98,6 +98,7 @@ impl Machine {
             }
             Operation::Force(force) => self.force_release_or_revoke(command, force, events),
             Operation::Kill(kill) => self.kill_session(command, kill, events),
+            Operation::EditTags(edit) => self.edit_tags(origin, command, edit, events),
             Operation::Write(write) => self.write_metadata(origin, command, write, events),
             Operation::TaintPrefix { prefix, taints } => {
                 let write = Write::of_prefix_taints(prefix, taints);
@@ -149,7 +150,7 @@ impl Machine {
         let origin = LogPosition::first_after(self.applied);
         let ends = match &command.operation {
             Operation::Acquire(acquire) => {
-                let acquire = self.narrow_any_of_claim((zone, &command.principal), acquire)?;
+                let acquire = self.narrow_any_of_claim(zone, &command.principal, acquire)?;
                 self.check_value_quota(zone, &acquire.parts)?;
                 return self.dry_run_claim(command, &acquire, session);
             }
@@ -190,6 +191,7 @@ impl Machine {
                 no_grants_lost(self.plan_open_session(command, identifier)?)
             }
             Operation::Resize { key, .. } => no_grants_lost(self.require_permit_lock(zone, key)?),
+            Operation::EditTags(edit) => no_grants_lost(self.plan_tag_edit(origin, zone, edit)?),
             Operation::Write(write) => {
                 self.check_writes_no_prefix(write)?;
                 no_grants_lost(self.plan_metadata_write(origin, zone, write)?)

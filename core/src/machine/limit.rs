@@ -119,7 +119,10 @@ impl Machine {
         pairs: &[u8],
         n: u32,
     ) -> Result<Vec<Part>, Refusal> {
-        let applying = self.limit_store.find_applicable(zone, pairs)?.into_iter();
+        let applying = self
+            .limit_store
+            .find_applicable(zone, pairs, self.level)?
+            .into_iter();
         let counters = applying.filter(|it| !it.is_replaced).map(|it| {
             let (key, capacity) = (it.counter, it.limit.capacity());
             let mode = Mode::Permits { n, capacity };

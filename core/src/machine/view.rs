@@ -280,6 +280,15 @@ impl Machine {
         })
     }
 
+    /// A lock with data that a random number selects, unless that hits a gap or another zone.
+    pub(crate) fn sample_stored_lock(&self, zone: ZoneId, random: u64) -> Option<StoredLock<'_>> {
+        let slot = random.checked_rem(len_to_u64(self.metadata.slot_count()))?;
+        let record = self
+            .metadata
+            .try_at(Ref::from_raw(u32::try_from(slot + 1).ok()?)?);
+        self.stored_lock(zone, &record.filter(|it| it.zone == zone)?.key)
+    }
+
     /// One of those locks.
     pub(crate) fn stored_lock(&self, zone: ZoneId, key: &[u8]) -> Option<StoredLock<'_>> {
         let lock = self.locks.get(zone, key);
@@ -414,6 +423,11 @@ impl<'a> StoredLock<'a> {
     pub(crate) fn has_claims_or_metadata(&self) -> bool {
         let is_in_use = |lock| self.machine.is_lock_in_use(lock);
         self.lock.is_none_or(is_in_use) || self.metadata().is_some()
+    }
+
+    /// Whether no claim holds it or waits for it.
+    pub(crate) const fn is_idle(&self) -> bool {
+        self.lock.is_none()
     }
 
     /// Whether it may have several holders.

@@ -224,7 +224,12 @@ impl Node {
             self.check_grant_proof(zone, proof, act)?;
         }
         let operation = schema!(to_operation [match request] {
-            ClientRequest::Acquire(acquire) => Operation::Acquire(acquire),
+            ClientRequest::Acquire(mut acquire) => {
+                if self.machine.level() < Level::VERSION_0_4 {
+                    acquire.parts = acquire.parts.with_search_hash(None);
+                }
+                Operation::Acquire(acquire)
+            }
             ClientRequest::Convert(convert) => {
                 let text = convert.bound.is_some().then(|| convert.signing_text());
                 let act = SignedAction::Convert(text.as_deref().unwrap_or_default());
@@ -249,6 +254,7 @@ impl Node {
                 Operation::Write(command::Write { fence, ..*write })
             }
             ClientRequest::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
+            ClientRequest::Admin(Admin::EditTags(edit)) => Operation::EditTags(*edit),
             ClientRequest::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
             ClientRequest::Resume { session, secret } => {
                 let is_right = self.tokens.is_valid_session_secret(zone, session, &secret);

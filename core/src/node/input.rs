@@ -17,10 +17,11 @@ use crate::protocol::command::{
 };
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
+use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
 use crate::query::{
     EventQuery, Group, HistoryQuery, ItemQuery, ItemState, LimitQuery, Listing, LockSearch, Paging,
-    SessionQuery, TicketQuery,
+    PoolSearch, SessionQuery, TicketQuery,
 };
 pub use crate::replica::leader_fitness::DiskSpace;
 use crate::replica::message::Message;
@@ -351,6 +352,14 @@ pub enum Query {
     List(Listing),
     /// A list of the locks that have some words.
     Search(Box<LockSearch>),
+    /// The locks of a pool that a claim for any of them should name.
+    Pool(Box<PoolSearch>),
+    /// A list with the first lock of a grant, whose only holder is that grant. It is empty if the grant
+    /// has ended, or if the reader may see none of its locks.
+    Holder {
+        /// The fence of the grant.
+        fence: Fence,
+    },
     /// Past events of some locks, as far as the answering server remembers them.
     Events(EventQuery),
     /// What a search of this server's history on disk needs from the state.
@@ -400,10 +409,12 @@ impl Query {
             | Self::Inspect { .. }
             | Self::Verify(_)
             | Self::OwnedGrant { .. }
+            | Self::Holder { .. }
             | Self::Position { .. }
             | Self::Explain(_) => false,
             Self::List(_)
             | Self::Search(_)
+            | Self::Pool(_)
             | Self::Events(_)
             | Self::History(_)
             | Self::Sessions(_)
@@ -438,6 +449,9 @@ pub enum Admin {
     },
     /// Report that a client did not get an answer. Only the server itself does so.
     Unheard(UndeliveredGrant),
+    /// Set and remove labels or taints by name. Any client may send it: it stands here because
+    /// [`ClientRequest`] is released, and gains no variant.
+    EditTags(Box<TagEdit>),
 }
 
 impl ClientRequest {
@@ -448,6 +462,11 @@ impl ClientRequest {
         } else {
             self
         }
+    }
+
+    /// The request that sets and removes labels or taints by name.
+    pub fn edit_tags(edit: TagEdit) -> Self {
+        Self::Admin(Admin::EditTags(Box::new(edit)))
     }
 
     /// Releases one entry of a grant. If the grant is not re-entrant, this releases all of it.
@@ -494,7 +513,7 @@ impl ClientRequest {
     pub const fn is_clients(&self) -> bool {
         !matches!(
             self,
-            Self::Admin(_)
+            Self::Admin(Admin::Configure(_) | Admin::HandOver { .. } | Admin::Unheard(_))
                 | Self::Servers
                 | Self::Me
                 | Self::Read(Query::Config | Query::Sessions(_) | Query::Waiting(_))
@@ -515,7 +534,10 @@ impl ClientRequest {
         }
         !matches!(
             self,
-            Self::Admin(_) | Self::Servers | Self::Me | Self::Elsewhere { .. }
+            Self::Admin(Admin::Configure(_) | Admin::HandOver { .. } | Admin::Unheard(_))
+                | Self::Servers
+                | Self::Me
+                | Self::Elsewhere { .. }
         )
     }
 

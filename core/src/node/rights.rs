@@ -94,6 +94,10 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
             right_for_targets(Verb::Lock, keys, [ClaimRef::Grant(convert.fence)])
         }
         ClientRequest::Write { write, .. } => right_for_locks(Verb::Lock, [&write.key]),
+        ClientRequest::Admin(Admin::EditTags(edit)) => {
+            let verb = if edit.key.path_prefix().is_some() { Verb::Force } else { Verb::Lock };
+            right_for_locks(verb, [&edit.key])
+        }
         ClientRequest::Force(force) => right_for_targets(Verb::Force, [&force.key], [ClaimRef::Grant(force.fence)]),
         ClientRequest::Kill(kill) => right_for_targets(Verb::Force, [], [ClaimRef::Session(kill.session)]),
         ClientRequest::Admin(Admin::Configure(configure)) => right_for_change(&configure.change),
@@ -109,6 +113,17 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
     })
 }
 
+/// The lock of a request that changes nothing but its taints. For that, `force` is as good as `lock`.
+fn lock_of_taint_change(request: &ClientRequest) -> Option<&Key> {
+    if let ClientRequest::Write { write, .. } = request {
+        (write.value.is_none() && write.labels.is_none()).then_some(&write.key)
+    } else if let ClientRequest::Admin(Admin::EditTags(edit)) = request {
+        edit.is_of_taints.then_some(&edit.key)
+    } else {
+        None
+    }
+}
+
 fn right_for_query(query: &Query) -> RequiredRight<'_> {
     match query {
         Query::Config => RequiredRight::Everything(Verb::Read),
@@ -117,6 +132,8 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::Inspect { key } => right_for_locks(Verb::Read, [key]),
         Query::Verify(verify) => right_for_locks(Verb::Read, [&verify.key]),
         Query::OwnedGrant { key, .. } => right_for_locks(Verb::Lock, [key]),
+        Query::Pool(_) => right_for_locks(Verb::Lock, []),
+        Query::Holder { .. } => right_for_locks(Verb::Read, []),
         Query::Events(query) => right_for_scope(&query.of),
         Query::History(query) => right_for_scope(&query.of),
         Query::Position { ticket } => {
@@ -444,6 +461,14 @@ impl Node {
             && self.machine.shared_config().awaits_approval(node)
         {
             return RequiredRight::Secret; // below level 3 this admits the server
+        }
+        let rights = self.machine.shared_config().rights();
+        if let Some(key) = lock_of_taint_change(request.inner())
+            && rights
+                .permitted_locks(user, Verb::Force, zone)
+                .contains(key.as_bytes())
+        {
+            return right_for_locks(Verb::Force, [key]);
         }
         let mut need = right_for_request(request);
         let (ClientRequest::Cancel { ticket }, Some(zone)) = (request.inner(), zone) else {

@@ -438,10 +438,12 @@ pub enum Table {
     Selectors,
     /// Prefixes with taints.
     TaintedPrefixes,
+    /// The labels, or the taints, of one lock.
+    Tags,
 }
 
 impl Table {
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 16] = [
         Self::Locks,
         Self::Tickets,
         Self::Sessions,
@@ -457,6 +459,7 @@ impl Table {
         Self::ItemBytes,
         Self::Selectors,
         Self::TaintedPrefixes,
+        Self::Tags,
     ];
 
     /// The table's number in snapshots and digests.
@@ -477,6 +480,7 @@ impl Table {
             Self::ItemBytes => 13,
             Self::Selectors => 14,
             Self::TaintedPrefixes => 15,
+            Self::Tags => 16,
         }
     }
 }
@@ -499,6 +503,7 @@ impl core::fmt::Display for Table {
             Self::ItemBytes => "bytes in its queues",
             Self::Selectors => "different selectors of waiting workers",
             Self::TaintedPrefixes => "prefixes with taints",
+            Self::Tags => "labels or taints on this lock",
         })
     }
 }

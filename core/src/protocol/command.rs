@@ -4,6 +4,7 @@ use super::key::{Key, has_reserved_pairs};
 use super::limit_group_pattern::Group;
 use super::lock_set::LockSet;
 use super::schema::schema;
+use super::tag_edit::TagEdit;
 use super::tags::Tags;
 use crate::base::feature_level::Level;
 use crate::base::ids::{
@@ -11,9 +12,9 @@ use crate::base::ids::{
     ZoneId,
 };
 use crate::base::limits::{
-    FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, LOCK_DELAY_MS_MAX,
-    PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX, TTL_MS_MAX, TTL_MS_MIN,
-    VALUE_BYTES_MAX, WAIT_MS_MAX,
+    FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, LEASE_MS_MAX,
+    LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
+    TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use crate::base::time::ClusterTime;
 use crate::config::Change;
@@ -294,6 +295,8 @@ schema! { operations [
     },
     /// Write data on a lock, held or free.
     Write(Write),
+    /// Set and remove labels or taints by name.
+    EditTags(TagEdit),
 }}
 
 /// An answer with a static grant, which its client can ask for again. If the client does not get it,
@@ -319,6 +322,11 @@ impl Operation {
 
     /// The level from which all servers know the command.
     pub(crate) fn required_level(&self) -> Level {
+        if self.has_long_ttl()
+            || matches!(self, Self::Acquire(claim) if claim.parts.has_pool_options())
+        {
+            return Level::VERSION_0_4;
+        }
         if matches!(self, Self::Acquire(claim) if claim.parts.owner().is_some()) {
             return Level::VERSION_0_3;
         }
@@ -342,10 +350,18 @@ impl Operation {
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
             Self::ExpireOffer { .. } => Level::VERSION_0_3,
-            Self::ExtendOffer { .. } => Level::VERSION_0_4,
+            Self::ExtendOffer { .. } | Self::EditTags(_) => Level::VERSION_0_4,
             Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
             | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
         })
+    }
+
+    const fn has_long_ttl(&self) -> bool {
+        matches!(
+            self,
+            Self::Acquire(Acquire { life: Lifetime::Lease { ttl_ms }, .. }) | Self::Renew { ttl_ms: Some(ttl_ms), .. }
+                if *ttl_ms > TTL_MS_MAX
+        )
     }
 
     /// Whether a command of the first level names a lock that servers of the first release cannot read.
@@ -374,6 +390,7 @@ impl Operation {
             Self::Force(force) => check_wait_timeout(force.after_ms.unwrap_or(0)).and(force.cause.check()),
             Self::Kill(kill) => kill.cause.check(),
             Self::Write(write) => write.check(),
+            Self::EditTags(edit) => edit.check(),
             Self::ReportFailure { reason, .. } => check_reason(reason),
             Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } | Self::ExpireOffer { .. }
             | Self::ExtendOffer { .. } => {
@@ -414,7 +431,7 @@ impl Acquire {
         }
         self.parts.iter().try_for_each(|part| part.mode.check())?;
         self.check_limit_and_queue_keys().and(self.check_value())?;
-        self.check_owner()?;
+        self.check_owner().and(self.check_count())?;
         let mut modes = self.parts.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
         if self.reentrant && by_permits {
@@ -461,6 +478,9 @@ fn check_session_settings(
     if identifier.len() > IDENTIFIER_BYTES_MAX {
         return Err("the session's identifier is too long");
     }
+    if ttl_ms > TTL_MS_MAX {
+        return Err("the ttl of a session is at most 24 h");
+    }
     check_ttl(ttl_ms)
 }
 
@@ -482,7 +502,7 @@ const fn check_ttl(ttl_ms: u64) -> Result<(), &'static str> {
     if ttl_ms < TTL_MS_MIN {
         return Err("the ttl is too short");
     }
-    if ttl_ms > TTL_MS_MAX {
+    if ttl_ms > LEASE_MS_MAX {
         return Err("the ttl is too long");
     }
     Ok(())

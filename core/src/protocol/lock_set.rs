@@ -42,6 +42,8 @@ pub struct LockSet {
 struct ClaimExtras {
     value: Option<Bytes>,
     owner: Option<Bytes>,
+    count: Option<u8>,
+    search_hash: Option<u64>,
 }
 
 /// Why some keys do not form a valid claim.
@@ -67,21 +69,14 @@ pub enum PartsError {
     },
 }
 
-/// The first different keys, as many as one claim can name.
+/// The first keys, as many as one claim can name.
 pub fn fitting_keys(keys: impl IntoIterator<Item = Key>) -> Vec<Key> {
-    let mut fitting: Vec<Key> = Vec::new();
     let mut bytes = 0;
-    for key in keys {
-        if fitting.contains(&key) {
-            continue;
-        }
+    let fitting = keys.into_iter().take(CLAIM_KEYS_MAX).take_while(|key| {
         bytes += key.as_bytes().len();
-        if bytes > KEY_BYTES_MAX || fitting.len() == CLAIM_KEYS_MAX {
-            break;
-        }
-        fitting.push(key);
-    }
-    fitting
+        bytes <= KEY_BYTES_MAX
+    });
+    fitting.collect()
 }
 
 impl Part {
@@ -152,20 +147,62 @@ impl LockSet {
     /// The same claim, whose grant writes this value on the first lock in the same step.
     #[must_use]
     pub fn with_value(self, value: Option<Bytes>) -> Self {
-        let owner = self.owner().cloned();
-        self.with_extras(ClaimExtras { value, owner })
+        self.with_extras(|extras| extras.value = value)
     }
 
     /// The same claim with an owner, by which its user finds the grant without the token.
     #[must_use]
     pub fn with_owner(self, owner: Option<Bytes>) -> Self {
-        let value = self.value().cloned();
-        self.with_extras(ClaimExtras { value, owner })
+        self.with_extras(|extras| extras.owner = owner)
     }
 
-    fn with_extras(self, extras: ClaimExtras) -> Self {
+    /// The same claim for any of these locks, which takes this many of them at once.
+    #[must_use]
+    pub fn with_count(self, count: Option<u8>) -> Self {
+        self.with_extras(|extras| extras.count = count)
+    }
+
+    /// The same claim for any of these locks, which the search with this hash has found. A retry may
+    /// name other locks, but must have the same search.
+    #[must_use]
+    pub fn with_search_hash(self, hash: Option<u64>) -> Self {
+        self.with_extras(|extras| extras.search_hash = hash)
+    }
+
+    /// These locks, with the options of another claim.
+    #[must_use]
+    pub fn with_options_of(self, other: &Self) -> Self {
+        let extras = other.extras.clone();
+        Self { extras, ..self }
+    }
+
+    fn with_extras(self, change: impl FnOnce(&mut ClaimExtras)) -> Self {
+        let mut extras = self.extras.map(|it| *it).unwrap_or_default();
+        change(&mut extras);
         let extras = (extras != ClaimExtras::default()).then(|| Box::new(extras));
         Self { extras, ..self }
+    }
+
+    pub(crate) fn explicit_count(&self) -> Option<u8> {
+        self.extras.as_ref()?.count
+    }
+
+    /// How many locks a claim for any of these takes.
+    pub fn wanted_count(&self) -> usize {
+        self.explicit_count().map_or(1, usize::from)
+    }
+
+    /// The hash of the search that has found these locks.
+    pub fn search_hash(&self) -> Option<u64> {
+        self.extras.as_ref()?.search_hash
+    }
+
+    pub(crate) fn has_pool_options(&self) -> bool {
+        self.explicit_count().is_some() || self.search_hash().is_some()
+    }
+
+    pub(crate) const fn has_extras(&self) -> bool {
+        self.extras.is_some()
     }
 
     /// The owner of the claim.

@@ -16,6 +16,7 @@ use super::command::{
 use super::key::KeyError;
 use super::lock_set::PartsError;
 use super::schema::schema;
+use super::tag_edit::TagEdit;
 use crate::base::ids::{Fence, ZoneId};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -155,6 +156,7 @@ schema! { log [formats!] {{
     [24] Detach { session } = (session);
     [21] Write(Write { key, fence, expect, value, labels, taints })
         = (key fence expect value labels taints);
+    [50] EditTags(TagEdit { key, is_of_taints, set, removed }) = (key is_of_taints set removed);
     [40] ReportFailure { key, fence, exit_status, reason } = (key fence exit_status reason);
     [15] Force(Force { key, fence, after_ms: None, cause }) = (key fence cause);
     [18] Force(Force { key, fence, after_ms: Some(after_ms), cause }) = (key fence cause after_ms);

@@ -350,6 +350,17 @@ macro_rules! schema {
                 }
                 native: WRITE, snapshot: 19;
 
+                /// Labels or taints were set and removed by name.
+                TagsEdited {
+                    /// The version of the lock's data. Zero if there is none any more.
+                    version: Version = { CARD_VERSION or Version::default() },
+                    /// All labels or taints before the change.
+                    old: Tags = [OLD_TAGS],
+                    /// All of them after it.
+                    new: Tags = [NEW_TAGS],
+                }
+                native: EDIT_TAGS, snapshot: 28;
+
                 /// The fence passed the lock's gate.
                 Passed {
                     /// The lowest fence that may still pass. Zero if there is no gate.

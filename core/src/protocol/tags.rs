@@ -32,6 +32,18 @@ impl Tags {
         Self::from_key(Key::from_pairs(pairs))
     }
 
+    pub(super) fn from_owned_pairs(pairs: &[(String, Value)]) -> Option<Self> {
+        let pairs = pairs.iter().map(|(name, value)| (&**name, value.clone()));
+        Self::of(&Vec::from_iter(pairs)).ok()
+    }
+
+    /// The pairs that are in both sets.
+    pub(crate) fn intersection(&self, other: &Self) -> Self {
+        let all = self.pairs().into_iter().zip(RawPair::parse_all(&self.0));
+        let common = all.filter_map(|(pair, raw)| raw.is_in_key(&other.0).then_some(pair));
+        Self::from_owned_pairs(&Vec::from_iter(common)).unwrap_or_default()
+    }
+
     /// What is too long for a key is refused with the smaller maximum of a set.
     fn from_key(key: Result<Key, KeyError>) -> Result<Self, KeyError> {
         use KeyError::{NameTooLong, TooLong, ValueTooLong};

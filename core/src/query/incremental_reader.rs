@@ -2,6 +2,7 @@
 
 use super::history_query::{LiveGrantSearch, LiveWaitSearch};
 use super::page_search::PageSearch;
+use super::pool_search::PoolScan;
 use crate::base::ids::{Fence, SessionId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::PermittedLocks;
@@ -39,6 +40,7 @@ pub(crate) struct QueryProgress {
     pub(super) live_grants: Option<LiveGrantSearch>,
     pub(super) live_waits: Option<LiveWaitSearch>,
     pub(super) holders: HolderSearches,
+    pub(super) pool: PoolScan,
     channels: Option<ChannelScan>,
 }
 

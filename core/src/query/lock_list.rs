@@ -1,12 +1,13 @@
 //! Lists locks.
 
-use super::lock_view::lock_text_bytes;
+use super::lock_view::{bare_lock_view, lock_text_bytes};
 use super::page_search::{RowSource, SortKey};
 use super::{
     Listing, LockSearch, LockView, Page, QueryProgress, QueryReader, matches_prefix_and_selector,
     selector_term_count,
 };
 use crate::base::hash::hash64_seeded;
+use crate::base::ids::Fence;
 use crate::base::limits::PAGE_MAX;
 use crate::machine::{HolderSearches, ReadBudget, StoredLock};
 use crate::protocol::key::Key;
@@ -34,6 +35,30 @@ impl QueryReader<'_> {
             locks: page.rows,
             more: page.more,
         })
+    }
+
+    /// The answer to `Query::Holder`.
+    pub(crate) fn find_holder(self, fence: Fence, budget: &mut ReadBudget) -> Page {
+        let is_visible = |key: &Key| self.is_lock_visible(key.as_bytes(), budget);
+        let key = self
+            .machine
+            .find_lock_of_grant(self.zone, fence, is_visible);
+        let view = key.and_then(|key| {
+            let held = self
+                .machine
+                .verify_grant(self.zone, &key, fence, self.now)
+                .held?;
+            let holders = alloc::vec![held];
+            Some(LockView {
+                holders,
+                ..bare_lock_view(key)
+            })
+        });
+        budget.charge_row(view.as_ref().map_or(0, lock_text_bytes));
+        Page {
+            locks: Vec::from_iter(view),
+            more: false,
+        }
     }
 }
 

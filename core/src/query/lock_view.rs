@@ -3,6 +3,7 @@
 use super::{LockView, QueryProgress, QueryReader, ROW_BYTES};
 use crate::machine::ReadBudget;
 use crate::protocol::key::Key;
+use alloc::vec::Vec;
 use core::task::{Poll, ready};
 
 impl QueryReader<'_> {
@@ -33,4 +34,17 @@ pub(crate) fn lock_text_bytes(view: &LockView) -> usize {
     let prefix = view.tainted_prefix.as_ref();
     let prefix = prefix.map_or(0, |it| it.prefix.len() + it.taints.as_bytes().len());
     view.key.as_bytes().len() + metadata + prefix + people.sum::<usize>()
+}
+
+/// A view that tells nothing but the key.
+pub(super) const fn bare_lock_view(key: Key) -> LockView {
+    LockView {
+        key,
+        holders: Vec::new(),
+        delays: Vec::new(),
+        waiters: Vec::new(),
+        waiting: 0,
+        card: None,
+        tainted_prefix: None,
+    }
 }

@@ -29,7 +29,7 @@ use crate::handlers::lock_bodies::{
 use crate::handlers::locks::capacity::{self, ResizedBody};
 use crate::handlers::locks::force_unlock::{self, ForcedBody, KilledBody};
 use crate::handlers::locks::gate::{self, PassedBody};
-use crate::handlers::locks::metadata;
+use crate::handlers::locks::metadata::{self, EditedBody};
 use crate::handlers::locks::transfer::{self, TransferredBody};
 use crate::handlers::locks::verify::{self, VerifiedBody};
 use crate::handlers::members::{self, InvitedBody, JoinedBody, NewBody};
@@ -145,9 +145,21 @@ operations! {
         "Writes a value, labels and taints on a lock, held or free. With a `Lock-Token` it works only while that grant holds the lock.",
         headers: CHANGES, in_example: &["value"], error_codes: &[codes::VERSION_MOVED, codes::NOT_HELD, codes::FENCE_MISMATCH];
     POST "/v1/locks:write" taintPrefix, metadata::taint_prefix => Json(schema_for::<WrittenBody>),
-        "Freeze all locks with a prefix",
+        "Replace the taints of a prefix",
         "Replaces the `taints` of all paths that begin with `prefix`. Only claims that tolerate them are granted; holders stay. It needs the permission `force` on the whole prefix.",
         headers: KEYED, required: &["prefix", "taints"], error_codes: &[codes::QUOTA];
+    POST "/v1/locks/{lock}:label" editLabels, metadata::edit_labels => Json(schema_for::<EditedBody>),
+        "Set and remove labels",
+        "Changes the named labels of a lock in one step. Its other labels stay.",
+        headers: KEYED, in_example: &["set"], error_codes: &[codes::QUOTA];
+    POST "/v1/locks/{lock}:taint" editTaints, metadata::edit_taints => Json(schema_for::<EditedBody>),
+        "Set and remove taints",
+        "Changes the named taints of a lock in one step. Its other taints stay. Claims for this lock by name are refused, also those that wait, unless they tolerate the taints.",
+        headers: KEYED, in_example: &["remove"], error_codes: &[codes::QUOTA];
+    POST "/v1/locks:taint" editPrefixTaints, metadata::edit_prefix_taints => Json(schema_for::<EditedBody>),
+        "Set or lift a freeze",
+        "Changes the named taints of all paths that begin with `prefix`, like those of a lock. It needs the permission `force` on the whole prefix.",
+        headers: KEYED, required: &["prefix"], in_example: &["remove"], error_codes: &[codes::QUOTA];
     POST "/v1/locks/{lock}:gate" passGate, gate::pass_or_remove_gate => Json(schema_for::<PassedBody>),
         "Check a fence before a write",
         "For a storage that cannot keep fences: the `fence` passes, unless a higher one has passed before.",

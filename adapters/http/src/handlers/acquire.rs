@@ -3,5 +3,6 @@
 
 pub(crate) mod any_of;
 pub(crate) mod connection_lock;
+pub(crate) mod holder_details;
 pub(crate) mod lock_claim_params;
 pub(crate) mod wait;

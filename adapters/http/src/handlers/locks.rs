@@ -4,6 +4,7 @@
 use crate::context::retry_identity::require_sequence_number;
 use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::acquire::connection_lock::Heartbeat;
+use crate::handlers::acquire::holder_details::{describe_holders, min_hold_warning};
 use crate::handlers::acquire::lock_claim_params::build_lock_set;
 use crate::handlers::acquire::wait::WaitOptions;
 use crate::handlers::acquire::{any_of, connection_lock};
@@ -45,7 +46,7 @@ requests! {
 pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> HandlerResult {
     let mut claim = on_one.0;
     let locks = claim.locks_with_limits(Some(context.lock_key()))?;
-    acquire_lock_set(context, locks, claim).await
+    acquire_lock_set(context, locks.into(), claim).await
 }
 
 pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> HandlerResult {
@@ -54,7 +55,7 @@ pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) 
         any_of::find_candidate_locks(&context, &mut claim).await?
     } else {
         let key = claim.key_values.take();
-        claim.locks_with_limits(key)?
+        claim.locks_with_limits(key)?.into()
     };
     acquire_lock_set(context, locks, claim).await
 }
@@ -62,10 +63,23 @@ pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) 
 /// Takes locks, or waits in their queues.
 pub(crate) async fn acquire_lock_set(
     context: Context,
-    locks: LockSet,
+    candidates: any_of::Candidates,
     claim: Box<ClaimParams>,
 ) -> HandlerResult {
     let context = context.with_claim_signature(claim.signature_binding()?);
+    let context = context.with_asks_again(claim.ask_again.is_some());
+    let has_several_locks = candidates.locks.count() > 1;
+    match submit_claim(&context, candidates, claim).await {
+        Err(problem) => Err(Box::pin(describe_holders(&context, problem, has_several_locks)).await),
+        answered => answered,
+    }
+}
+
+async fn submit_claim(
+    context: &Context,
+    locks: any_of::Candidates,
+    claim: Box<ClaimParams>,
+) -> HandlerResult {
     let key = claim.public_key;
     let numbered = (claim.session, claim.seq, claim.done_through);
     let client = match (context.retry_identity(numbered).await?, &key) {
@@ -84,24 +98,23 @@ pub(crate) async fn acquire_lock_set(
         return Err(Problem::missing_field("Idempotency-Key", detail));
     }
     let ask_again = claim.ask_again_interval(client)?;
-    let context = context.with_asks_again(ask_again.is_some());
     let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
     let heartbeat = Heartbeat::choose(claim.deadlines, is_connected)?;
     let limited = claim.limits.clone();
-    let acquire = claim.into_acquire(locks, &context)?;
+    let acquire = claim.into_acquire(locks, context)?;
     let detail = "a lock with ttl=connection can't have a key, a session or `async`";
     let is_bound = is_async || key.is_some() || is_retryable;
     reject_field_if(is_connected && is_bound, "ttl", detail)?;
     let warnings = match limited {
         Some(pairs) if context.is_dry_run() => {
-            return Box::pin(limits::explain_claim(&context, (client, acquire), pairs)).await;
+            return Box::pin(limits::explain_claim(context, (client, acquire), pairs)).await;
         }
-        Some(pairs) => Box::pin(limits::unmatched_limit_warnings(&context, pairs)).await,
+        Some(pairs) => Box::pin(limits::unmatched_limit_warnings(context, pairs)).await,
         None => Vec::new(),
     };
     if is_connected {
         return Box::pin(connection_lock::acquire_while_connected(
-            &context, acquire, heartbeat, warnings,
+            context, acquire, heartbeat, warnings,
         ))
         .await;
     }
@@ -251,15 +264,19 @@ pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) ->
         },
     };
     let all = fields.all_entries.unwrap_or_default();
+    let mut warnings = Vec::new();
     let request = match fields.at_least.map(ParsedDuration::as_ms) {
-        Some(at_least_ms) => ClientRequest::ReleaseAtLeast { proof, at_least_ms },
+        Some(at_least_ms) => {
+            warnings.extend(Box::pin(min_hold_warning(&context, proof.fence, at_least_ms)).await);
+            ClientRequest::ReleaseAtLeast { proof, at_least_ms }
+        }
         None => ClientRequest::Release { proof, all },
     };
     let numbered = (fields.session, fields.seq, fields.done_through);
     let client = context.retry_identity(numbered).await?;
     let decided = context.submit_change(client, request).await?;
     respond!(decided, Answer::Released { fence, already, entered } =>
-        ReleasedBody::of(&context.lock_key(), fence, already, entered))
+        ReleasedBody::of(&context.lock_key(), fence, already, entered).with_warnings(warnings))
 }
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {

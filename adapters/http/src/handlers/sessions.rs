@@ -22,7 +22,7 @@ use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
 use tenure_core::base::ids::{Fence, SessionId};
-use tenure_core::base::limits::TTL_MS_DEFAULT;
+use tenure_core::base::limits::{TTL_MS_DEFAULT, TTL_MS_MAX};
 use tenure_core::base::token::{SessionText, Token, TokenText};
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
@@ -153,6 +153,12 @@ pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Handler
 pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> HandlerResult {
     let ttl_ms = match fields.ttl {
         None => TTL_MS_DEFAULT,
+        Some(TtlParam::For(ttl)) if ttl.as_ms() > TTL_MS_MAX => {
+            return Err(Problem::bad_value(
+                "ttl",
+                "the ttl of a session is at most 24 h",
+            ));
+        }
         Some(TtlParam::For(ttl)) => ttl.as_ms(),
         Some(TtlParam::Static | TtlParam::Connected) => {
             let detail = "a session needs a ttl, which keep-alives renew";

@@ -155,7 +155,7 @@ pub(crate) async fn take_item(context: Context, fields: Box<TakeParams>) -> Hand
         deadlines: fields.deadlines,
         ..ClaimParams::default()
     });
-    locks::acquire_lock_set(context, next, claim).await
+    locks::acquire_lock_set(context, next.into(), claim).await
 }
 
 /// Removes the item of a grant, and releases its channel.

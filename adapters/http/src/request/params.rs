@@ -125,7 +125,7 @@ pub(crate) use requests;
 requests! {
     /// A claim on pairs, or on several locks.
     ClaimParams {
-        key_values, all, any, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
+        key_values, all, any, lock_count, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
         r#async, lock_delay, priority, tolerates, public_key, signature, session, seq, done_through, reentrant, limits,
         claim_value, deadlines, owner, ask_again
     }
@@ -151,7 +151,7 @@ impl RequestFields for () {
 pub(crate) struct SingleLockClaim(pub(crate) Box<ClaimParams>);
 
 impl RequestFields for SingleLockClaim {
-    const LIST: &'static [&'static str] = ClaimParams::LIST.split_at(6).1;
+    const LIST: &'static [&'static str] = ClaimParams::LIST.split_at(7).1;
     const DESCRIBED: &'static [FieldSpec] = ClaimParams::DESCRIBED;
 
     fn set(&mut self, name: &str, label: FieldLabel, value: RawField<'_>) -> SetFieldResult {

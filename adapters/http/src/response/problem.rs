@@ -1,13 +1,14 @@
 //! Error documents (RFC 9457), with the codes of all protocols.
 
-use crate::response::json_document::{BlockerBody, PROBLEM, documents, json_response};
+use crate::response::blocking_holder::{BlockingHolder, BlockingHolderBody};
+use crate::response::json_document::{PROBLEM, documents, json_response};
 use crate::response::limit_bodies::LimitFullBody;
 use crate::transport::body::Response;
 use http::{HeaderValue, StatusCode, header};
 use std::borrow::Cow;
 use tenure_core::base::ids::{Slot, TraceId};
 use tenure_core::node::output::{Failure, NotReady};
-use tenure_core::protocol::answer::{Blocker, LimitFull, Refusal};
+use tenure_core::protocol::answer::{LimitFull, Refusal};
 use tenure_core::wire::codes::{self, Code};
 
 /// When to repeat a request that a busy or unavailable server has refused.
@@ -31,7 +32,7 @@ pub(crate) struct ProblemDetails {
     status: StatusCode,
     detail: Cow<'static, str>,
     field: Option<Cow<'static, str>>,
-    holders: Vec<Blocker>,
+    holders: Vec<BlockingHolder>,
     position: Option<u64>,
     /// The capacity of the lock, if the claim names another one.
     capacity: Option<u32>,
@@ -67,7 +68,7 @@ documents! {
         field?: Option<&'a str> = error.field.as_deref(),
         limit?: Option<LimitFullBody<'a>> = error.limit.as_ref().map(LimitFullBody::of),
         /// The holders that block the request.
-        holders?: Vec<BlockerBody<'a>> = error.holders.iter().map(BlockerBody::of).collect(),
+        holders?: Vec<BlockingHolderBody<'a>> = error.holders.iter().map(BlockingHolderBody::of).collect(),
         /// The last known position in the queue.
         position?: Option<u64> = error.position,
         capacity?: Option<u32> = error.capacity,
@@ -240,7 +241,8 @@ impl Problem {
         if let Refusal::Held { .. } | Refusal::WaitTimeout { .. } = refusal {
             document.position = position;
         }
-        document.holders = refusal.into_holders();
+        document.holders =
+            Vec::from_iter(refusal.into_holders().into_iter().map(BlockingHolder::new));
         Self::Error(document)
     }
 
@@ -268,6 +270,13 @@ impl Problem {
             document.warnings.extend(warnings);
         }
         self
+    }
+
+    pub(crate) fn holders_mut(&mut self) -> &mut [BlockingHolder] {
+        match self {
+            Self::Error(document) => &mut document.holders,
+            Self::Explained(_) => &mut [],
+        }
     }
 
     pub(crate) fn has_code(&self, code: Code) -> bool {

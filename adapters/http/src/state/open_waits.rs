@@ -16,6 +16,8 @@ use tenure_core::base::ids::{RequestId, Slot, TicketId, ZoneId};
 use tenure_core::base::limits::{ANSWER_MS, OFFER_MS};
 use tenure_core::config::Identity;
 use tenure_core::protocol::command::Acquire;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::LockSet;
 use tenure_rt::sync::oneshot;
 use tenure_rt::{clock, lock, spawn};
 
@@ -45,11 +47,15 @@ pub(crate) struct ClaimContent {
 
 impl ClaimContent {
     pub(crate) fn new(identity: Identity, claim: &Acquire) -> Box<Self> {
-        let claim = Acquire {
+        let mut claim = Acquire {
             wait_ms: 0,
             any: claim.any.map(|_| 0),
             ..claim.clone()
         };
+        // Each attempt may find other locks of a large pool, so one name stands for them.
+        if let Some(Ok(key)) = claim.parts.search_hash().map(|_| Key::from_path("pool")) {
+            claim.parts = LockSet::one(key, claim.parts.first().mode).with_options_of(&claim.parts);
+        }
         Box::new(Self { identity, claim })
     }
 }

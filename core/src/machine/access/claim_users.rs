@@ -43,7 +43,7 @@ impl Machine {
         if ticket.user().is_none() {
             0
         } else if ticket.is_any_of_claim() {
-            1
+            ticket.wanted_count()
         } else {
             self.requested_lock_keys(ticket).count()
         }

@@ -133,6 +133,34 @@ fn request_content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
     hash64_seeded(hash64(&command.principal), scratch)
 }
 
+/// The hashes by which a retry is recognized.
+#[derive(Clone, Copy)]
+struct RequestHashes {
+    stored: u64,
+    /// That of an attempt below level 5, which has lost its search.
+    without_search: u64,
+}
+
+impl RequestHashes {
+    fn of(command: &Command, scratch: &mut Vec<u8>) -> Self {
+        let without_search = request_content_hash(command, scratch);
+        let mut stored = without_search;
+        if let Operation::Acquire(claim) = &command.operation
+            && let Some(search) = claim.parts.search_hash()
+        {
+            stored = hash64_seeded(without_search, &search.to_le_bytes());
+        }
+        Self {
+            stored,
+            without_search,
+        }
+    }
+
+    const fn contains(self, hash: u64) -> bool {
+        hash == self.stored || hash == self.without_search
+    }
+}
+
 fn write_log_encoding(scratch: &mut Vec<u8>, operation: &Operation) {
     let number = log_codec::encode_body(operation, scratch);
     write_kind_and_numbers(scratch, 0, &[number.into()]);
@@ -155,6 +183,9 @@ fn write_claim_hash_input(scratch: &mut Vec<u8>, acquire: &Acquire) {
     }
     if acquire.priority > 0 {
         write_kind_and_numbers(scratch, 19, &[acquire.priority.into()]);
+    }
+    if acquire.parts.wanted_count() > 1 {
+        write_kind_and_numbers(scratch, 29, &[len_to_u64(acquire.parts.wanted_count())]);
     }
     if acquire.any.is_some() {
         // The available locks may have changed since, and the first one to try is random.
@@ -332,13 +363,13 @@ impl Machine {
         id: RequestId,
         events: &mut Vec<Event>,
     ) -> Answer {
-        let hash = request_content_hash(command, &mut self.scratch);
+        let hashes = RequestHashes::of(command, &mut self.scratch);
         let zone = command.zone;
         if let Some(at) = self.requests.find(zone, &id) {
             let request = self.requests.at(at);
             if request.forget_at <= self.stamp {
                 self.requests.remove_expired(at);
-            } else if request.hash != hash {
+            } else if !hashes.contains(request.hash) {
                 return Answer::Refused(Refusal::RequestIdReused);
             } else if self.is_late_claim_retry(&request.outcome, command) {
                 return Answer::Refused(Refusal::Outdated);
@@ -355,7 +386,7 @@ impl Machine {
         if let Err(refusal) = self.check_room_for_answer(zone) {
             return Answer::Refused(refusal);
         }
-        let at = self.requests.insert(zone, id, hash);
+        let at = self.requests.insert(zone, id, hashes.stored);
         let (answer, outcome) =
             self.execute_operation(origin, command, RequestSource::Key(at), events);
         if answer.needs_reproposal() {
@@ -424,12 +455,12 @@ impl Machine {
         if seq.get() - session.done_through.get() > self.limits.session_window {
             return Answer::Refused(Refusal::SessionBusy);
         }
-        let hash = request_content_hash(command, &mut self.scratch);
+        let hashes = RequestHashes::of(command, &mut self.scratch);
         let answers = &self.sessions.at(at).answers;
         if let Ok(found) = answers.binary_search_by_key(&seq, |answer| answer.seq)
             && let Some(known) = answers.get(found)
         {
-            if known.hash != hash {
+            if !hashes.contains(known.hash) {
                 return Answer::Refused(Refusal::RequestIdReused);
             }
             if self.is_late_claim_retry(&known.outcome, command) {
@@ -453,7 +484,14 @@ impl Machine {
             let answers = self.sessions.answers_mut(at);
             let index = answers.partition_point(|answer| answer.seq < seq);
             let numbered = outcome.clone();
-            answers.insert(index, NumberedOutcome { seq, hash, outcome });
+            answers.insert(
+                index,
+                NumberedOutcome {
+                    seq,
+                    hash: hashes.stored,
+                    outcome,
+                },
+            );
             self.record_waiter_presence(Some(&numbered), (command, false), events);
         }
         answer

@@ -111,6 +111,7 @@ impl Machine {
             | Operation::Kill(_)
             | Operation::Resize { .. }
             | Operation::Write(_)
+            | Operation::EditTags(_)
             | Operation::TaintPrefix { .. }
             | Operation::Pass { .. }
             | Operation::RetryItem { .. }

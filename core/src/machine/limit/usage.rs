@@ -163,7 +163,9 @@ impl HolderScan {
             return Poll::Ready(());
         }
         budget.charge_byte_scans(&pairs.key, APPLYING_PASSES);
-        let applying = machine.limit_store.find_applicable(limit.zone, &pairs.key);
+        let applying = machine
+            .limit_store
+            .find_applicable(limit.zone, &pairs.key, machine.level);
         let mut counting = applying.iter().flatten().filter(|it| !it.is_replaced);
         let Some(own) = counting.find(|it| it.limit.name == limit.name) else {
             return Poll::Ready(());

@@ -85,7 +85,7 @@ impl Machine {
     ) -> Result<Vec<LimitView>, Refusal> {
         let applying = self
             .limit_store
-            .find_applicable(zone, pairs.as_bytes())?
+            .find_applicable(zone, pairs.as_bytes(), self.level)?
             .into_iter();
         let views = applying.map(|it| {
             let mut view = LimitView::with_zero_usage(it.limit);

@@ -97,6 +97,7 @@ impl Machine {
             delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
             priority: acquire.priority,
             any: acquire.any.is_some(),
+            any_count: acquire.parts.explicit_count(),
             requested: None,
             value: acquire.parts.value().map(|value| (**value).into()),
             user: self.ensure_user_record(command),

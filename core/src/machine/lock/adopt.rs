@@ -8,6 +8,7 @@
 //! and needs no rule of its own for a lease that was nearly over.
 
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ZoneId};
 use crate::config::Access;
 use crate::machine::Machine;
@@ -16,27 +17,33 @@ use crate::machine::store::records::{Expiry, Grant, RequestOutcome};
 use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::claim_outcome::Outcome;
+use crate::protocol::command::{Cause, Command};
 use crate::protocol::key::Key;
 use crate::protocol::lock_event::LockEventKind;
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 impl Machine {
     pub(in crate::machine) fn adopt_grant(
         &mut self,
-        zone: ZoneId,
+        command: &Command,
         key: &Key,
         fence: Fence,
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        let old = self.plan_adoption(zone, key, fence)?;
-        self.record_explained_grant_event(
-            old,
-            LockEventKind::Replaced,
-            &Explanation::of(Outcome::Adopted),
-        );
+        let old = self.plan_adoption(command.zone, key, fence)?;
+        let mut explanation = Explanation::of(Outcome::Adopted);
+        // The grant keeps its user, so only this tells who has it from now on.
+        if self.level >= Level::VERSION_0_4 && !command.principal.is_empty() {
+            explanation.cause = Some(Cause {
+                by: String::from_utf8_lossy(&command.principal).into_owned(),
+                reason: "took over the lock".into(),
+            });
+        }
+        self.record_explained_grant_event(old, LockEventKind::Replaced, &explanation);
         // With an owner, the giver could still renew and release the grant.
         let new = self.replace_grant(old, &[], Box::default(), from.keyed_request(), events);
         let now = self.stamp;

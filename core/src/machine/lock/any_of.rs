@@ -6,26 +6,42 @@
 //! again once the client is there. It waits for no particular holder, so it is never part of a
 //! deadlock.
 //!
+//! With a count, it waits until it can get that many at once. Meanwhile it holds back the free ones,
+//! so claims for a single lock cannot starve it.
+//!
 //! The client names the lock to begin with, because the log draws no random numbers. Permits cannot
 //! be claimed in this way, since a lock with another capacity would end the whole claim.
 
 use super::grant::ClaimedLock;
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::machine::Machine;
-use crate::machine::store::records::{Lock, QueueEntry, Ticket, TicketAction};
+use crate::machine::store::records::{Grant, Lock, QueueEntry, Ticket, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::Refusal;
 use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::Acquire;
 use crate::protocol::lock_event::LockEventKind;
-use crate::protocol::lock_set::{LockSet, Part};
+use crate::protocol::lock_set::{LockSet, Part, PerLock};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 use core::mem::take;
 
 impl Ticket {
+    /// How many locks the claim takes, if it is one for any.
+    pub(in crate::machine) fn wanted_count(&self) -> usize {
+        let count = self.options().and_then(|it| it.any_count);
+        count.map_or(1, usize::from)
+    }
+
+    /// Whether the claim began as one for any, even if it has no choice at the moment.
+    pub(super) fn began_as_any_of_claim(&self) -> bool {
+        self.options()
+            .is_some_and(|it| it.any || it.any_count.is_some())
+    }
+
     pub(super) fn set_any_of_claim(&mut self, is_any_of: bool) {
         if let TicketAction::Acquire(options) = &mut self.action {
             options.any = is_any_of;
@@ -34,84 +50,122 @@ impl Ticket {
 }
 
 impl Machine {
-    /// A claim for any of several locks, without those whose taints it does not tolerate, and those
-    /// for which its user has too many locks. If only one lock is left, it becomes a normal claim,
-    /// which can be part of a deadlock. Other claims are returned unchanged.
+    /// A claim for any of several locks, without those whose taints it does not tolerate, those that
+    /// its owner holds, and those for which its user has too many locks. If no choice is left, it becomes
+    /// a normal claim, which can be part of a deadlock. Other claims are returned unchanged.
     pub(in crate::machine) fn narrow_any_of_claim<'a>(
         &self,
-        (zone, user): (ZoneId, &[u8]),
+        zone: ZoneId,
+        user: &[u8],
         acquire: &'a Acquire,
     ) -> Result<Cow<'a, Acquire>, Refusal> {
         let Some(from) = acquire.any else {
             return Ok(Cow::Borrowed(acquire));
         };
         let allowance = self.user_allowance(zone, user);
+        let wanted = acquire.parts.wanted_count();
+        let has_counts = self.level >= Level::VERSION_0_4;
         let check = |parts: &LockSet| {
             self.check_taints(zone, parts, &acquire.tolerates)?;
+            if has_counts {
+                self.check_owner_holds_none(zone, user, parts)?;
+            }
             allowance
                 .as_ref()
-                .map_or(Ok(()), |of| of.check_lock_quota(parts, 1))
+                .map_or(Ok(()), |of| of.check_lock_quota(parts, wanted))
         };
         let mut choice = acquire.clone();
         if let Err(refusal) = check(&acquire.parts) {
-            let one = |part: &Part| LockSet::one(part.key.clone(), part.mode);
+            let one = |part: &Part| {
+                LockSet::one(part.key.clone(), part.mode).with_options_of(&acquire.parts)
+            };
             let is_open = |part: &&Part| check(&one(part)).is_ok();
             let open = acquire.parts.iter().filter(is_open).cloned();
-            let open = LockSet::new(open.collect()).map_err(|_| refusal)?;
-            choice.parts = open.with_owner(acquire.parts.owner().cloned());
+            let open = LockSet::new(open.collect()).ok();
+            let open = open.filter(|it| it.count() >= wanted).ok_or(refusal)?;
+            choice.parts = open.with_options_of(&acquire.parts);
             // The index of the first lock to try counts all locks that the client named.
             let from = usize::from(from) % acquire.parts.count();
             let before = acquire.parts.iter().take(from).filter(is_open).count();
             choice.any = u8::try_from(before).ok();
         }
-        if choice.parts.count() == 1 {
+        if has_counts {
+            choice.parts = choice.parts.with_count(u8::try_from(wanted).ok());
+        }
+        if choice.parts.count() == wanted {
             choice.any = None;
         }
         Ok(Cow::Owned(choice))
     }
 
-    /// The first lock that a claim for any can get at once, in its own order.
-    pub(in crate::machine) fn first_free_lock(
+    /// The first locks that a claim for any can get at once, in its own order.
+    pub(in crate::machine) fn first_free_locks(
         &self,
         queue_key: QueueKey,
         acquire: &Acquire,
         found: &[Option<Ref<Lock>>],
     ) -> Option<LockSet> {
-        let (count, from) = (found.len(), usize::from(acquire.any?));
+        let from = usize::from(acquire.any?);
+        let count = found.len();
         let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
-        let mut round = parts.iter().cycle().skip(from % count).take(count);
-        let free = round.find(|(part, lock)| {
+        let round = parts.iter().cycle().skip(from % count).take(count);
+        let free = round.filter(|(part, lock)| {
             lock.is_none_or(|lock| {
                 self.can_take_lock_now(queue_key, ClaimedLock::new(lock, part.mode))
             })
         });
-        free.map(|(part, _)| LockSet::one(part.key.clone(), part.mode))
+        let wanted = acquire.parts.wanted_count();
+        let chosen = free.take(wanted).map(|(part, _)| Part::clone(part));
+        LockSet::new(chosen.collect())
+            .ok()
+            .filter(|it| it.count() == wanted)
     }
 
-    /// Lets a claim for any leave all queues except that of the first lock that it can get.
-    pub(in crate::machine) fn choose_first_free_lock(&mut self, at: Ref<Ticket>) {
-        let ticket = self.tickets.at(at);
-        if ticket.is_any_of_claim() {
-            let queue_key = ticket.queue_key();
-            let is_free = |claimed: &ClaimedLock| self.can_take_lock_now(queue_key, *claimed);
-            let Some(free) = self.claimed_locks(ticket).find(is_free) else {
-                panic!("a claim for any is served when one of its locks is free");
-            };
-            self.narrow_ticket_to_lock(at, free.lock);
+    /// The locks that a waiting claim for any would get, if enough are free. If a grant is `transferred`
+    /// to it, they begin with the locks of that grant, and there must be one.
+    pub(super) fn choose_locks(
+        &self,
+        ticket: &Ticket,
+        transferred: Option<Ref<Grant>>,
+    ) -> Option<PerLock<Ref<Lock>>> {
+        let held_mode = |it: &ClaimedLock| self.grants.packed_mode_of(transferred?, it.lock);
+        let is_passed = |it: &ClaimedLock| {
+            let old = held_mode(it);
+            old.is_some() && self.can_lock_admit_mode(self.locks.at(it.lock), it.packed_mode, old)
+        };
+        let passed = transferred
+            .into_iter()
+            .flat_map(|_| self.claimed_locks(ticket));
+        let mut passed = passed.filter(is_passed).peekable();
+        if transferred.is_some() {
+            passed.peek()?;
         }
+        let queue_key = ticket.queue_key();
+        let is_free = |it: &ClaimedLock| !is_passed(it) && self.can_take_lock_now(queue_key, *it);
+        let usable = passed.chain(self.claimed_locks(ticket).filter(is_free));
+        let chosen = PerLock::from_iter(usable.take(ticket.wanted_count()).map(|it| it.lock));
+        (chosen.len() == ticket.wanted_count()).then_some(chosen)
     }
 
-    /// Lets a claim for any wait for one of its locks only. The caller must then call
+    /// Lets a claim for any wait only for the locks that it gets. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn narrow_ticket_to_lock(&mut self, at: Ref<Ticket>, lock: Ref<Lock>) {
+    pub(super) fn narrow_ticket(&mut self, at: Ref<Ticket>, transferred: Option<Ref<Grant>>) {
         let ticket = self.tickets.at(at);
+        if !ticket.is_any_of_claim() {
+            return;
+        }
+        let Some(chosen) = self.choose_locks(ticket, transferred) else {
+            panic!("a claim for any is served when enough of its locks are free");
+        };
         let others = ticket.presence.is_some().then(|| {
-            let chosen = &*self.locks.at(lock).key;
-            let parts = self.requested_lock_set(ticket);
-            let others = parts.iter().filter(|part| part.key.as_bytes() != chosen);
-            others.cloned().collect()
+            let others = self
+                .claimed_locks(ticket)
+                .filter(|it| !chosen.contains(&it.lock));
+            others
+                .map(|it| self.locks.to_lock_part(it.lock, it.packed_mode))
+                .collect()
         });
-        self.leave_queues(at, |other| other != lock);
+        self.leave_queues(at, |other| !chosen.contains(&other));
         self.tickets
             .update(at, |ticket| ticket.set_any_of_claim(false));
         if let Some(callers) = self.tickets.presence_mut(at) {

@@ -31,14 +31,13 @@ pub(in crate::machine) struct ClaimPlanInput<'a> {
 pub(in crate::machine) enum ClaimPlan {
     /// The claim gets all of its locks at once.
     Free,
-    /// The claim is for any of several locks, and can get this one. It continues as a claim for
-    /// that lock.
+    /// The claim is for any of several locks, and can get these. It continues as a claim for them.
     OneOf(LockSet),
     Wait,
 }
 
 impl Acquire {
-    /// The same claim for only one of its locks.
+    /// The same claim for only some of its locks.
     pub(in crate::machine) fn narrowed_to(&self, parts: LockSet) -> Self {
         Self {
             parts: parts.with_owner(self.parts.owner().cloned()),
@@ -71,7 +70,7 @@ impl Machine {
         for (lock, part) in found.iter().zip(acquire.parts.iter()) {
             lock.map_or(Ok(()), |lock| self.check_sharing_kind(lock, part.mode))?;
         }
-        if let Some(parts) = self.first_free_lock(queue_key, acquire, found) {
+        if let Some(parts) = self.first_free_locks(queue_key, acquire, found) {
             return Ok(ClaimPlan::OneOf(parts));
         }
         let known = existing_locks(found, &acquire.parts);

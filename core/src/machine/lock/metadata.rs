@@ -13,6 +13,7 @@ use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Command, Write};
 use crate::protocol::lock_event::LockEventKind;
 use crate::protocol::lock_set::LockSet;
+use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -47,7 +48,13 @@ impl LockMetadata {
         if self.is_blank() && self.gate == Fence::default() {
             return 0;
         }
-        let texts = [&self.key, &self.value, &self.labels, &self.taints];
+        let texts = [
+            &self.key,
+            &self.value,
+            &self.labels,
+            &self.taints,
+            &self.refusing_taints,
+        ];
         RECORD_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
     }
 
@@ -62,6 +69,7 @@ impl LockMetadata {
             value: Box::default(),
             labels: Box::default(),
             taints: Box::default(),
+            refusing_taints: Box::default(),
         }
     }
 
@@ -80,11 +88,23 @@ impl LockMetadata {
                 *text = tags.as_bytes().into();
             }
         }
+        if let Some(taints) = &write.taints {
+            let kept = Tags::from_canonical(&self.refusing_taints).intersection(taints);
+            self.refusing_taints = kept.as_bytes().into();
+        }
         if let Some(value) = &write.value {
             let fence = write.fence.filter(|_| !value.is_empty());
             (self.value, self.fence) = ((&**value).into(), fence.unwrap_or_default());
         }
         self
+    }
+
+    /// The set that an edit changes.
+    fn tags_for(&self, edit: &TagEdit) -> Tags {
+        match edit.is_of_taints {
+            true => Tags::from_canonical(&self.taints),
+            false => Tags::from_canonical(&self.labels),
+        }
     }
 
     pub(in crate::machine) fn view(&self) -> MetadataView {
@@ -96,6 +116,18 @@ impl LockMetadata {
             labels: Tags::from_canonical(&self.labels),
             taints: Tags::from_canonical(&self.taints),
         }
+    }
+}
+
+impl Write {
+    /// The write that replaces the set which an edit changes.
+    fn of_edited_tags(edit: &TagEdit, tags: Tags) -> Self {
+        let mut write = Self::on(edit.key.clone());
+        match edit.is_of_taints {
+            true => write.taints = Some(tags),
+            false => write.labels = Some(tags),
+        }
+        write
     }
 }
 
@@ -151,8 +183,64 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let new = self.plan_metadata_write(origin, command.zone, write)?;
+        let version = new.version;
+        self.store_metadata(command, write, new, events);
+        Ok(Answer::Written { version })
+    }
+
+    /// Sets and removes labels or taints by name.
+    pub(in crate::machine) fn edit_tags(
+        &mut self,
+        origin: LogPosition,
+        command: &Command,
+        edit: &TagEdit,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        let old = self.metadata_or_blank(command.zone, edit.key.as_bytes());
+        let changed = self.plan_tag_edit(origin, command.zone, edit)?;
+        let write = Write::of_edited_tags(edit, changed.tags_for(edit));
+        let answer = Answer::TagsEdited {
+            version: changed.version,
+            old: old.tags_for(edit),
+            new: changed.tags_for(edit),
+        };
+        self.store_metadata(command, &write, changed, events);
+        Ok(answer)
+    }
+
+    pub(in crate::machine) fn plan_tag_edit(
+        &self,
+        origin: LogPosition,
+        zone: ZoneId,
+        edit: &TagEdit,
+    ) -> Result<LockMetadata, Refusal> {
+        let what = QuotaTable::Tags;
+        let edited = |old: Tags| edit.apply_to(&old).ok_or(Refusal::Quota { what });
+        let old = self.metadata_or_blank(zone, edit.key.as_bytes());
+        let write = Write::of_edited_tags(edit, edited(old.tags_for(edit))?);
+        if edit.key.path_prefix().is_some() {
+            self.check_prefix_quota(zone, &write)?;
+        }
+        let mut new = self.plan_metadata_write(origin, zone, &write)?;
+        if edit.is_of_taints {
+            let refusing = edited(Tags::from_canonical(&old.refusing_taints))?;
+            new.refusing_taints = refusing.as_bytes().into();
+        }
+        self.check_metadata_quota(new)
+    }
+
+    /// Stores the result of a write, and applies its taints to the claims that wait.
+    fn store_metadata(
+        &mut self,
+        command: &Command,
+        write: &Write,
+        new: LockMetadata,
+        events: &mut Vec<Event>,
+    ) {
         let old = self.metadata.get(new.zone, &new.key);
-        let has_new_taints = *new.taints != *old.map_or(&[][..], |old| &old.taints);
+        let has_new_taints = old.map_or(!new.taints.is_empty(), |old| {
+            old.taints != new.taints || old.refusing_taints != new.refusing_taints
+        });
         let old = old.map(|old| old.version);
         let version = new.version;
         self.metadata.put(new);
@@ -167,7 +255,6 @@ impl Machine {
             self.begin_taint_review(command.zone, events);
         }
         self.serve_workers_of_channel(command.zone, &write.key, events);
-        Ok(Answer::Written { version })
     }
 
     pub(in crate::machine) fn plan_metadata_write(

@@ -3,6 +3,8 @@
 //! An owner never gets its grant a second time, or two jobs with one owner would both work under one
 //! fence. So a claim for a lock that its owner holds is refused: on arrival, at its turn, when it confirms
 //! an offer, and when a lock is transferred to it. That also leaves at most one grant to be found.
+//!
+//! From level 5 on, only the chosen locks of a claim for any count, so an owner can book several of a pool.
 
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, ZoneId};
@@ -69,6 +71,11 @@ impl Machine {
             user: options.user,
             name: &options.owner,
         };
+        if options.any && options.any_count.is_some() {
+            let chosen = self.choose_locks(ticket, ending)?;
+            let keys = chosen.iter().map(|at| &*self.locks.at(*at).key);
+            return self.owned_refusal(owner, keys, ending);
+        }
         self.owned_refusal(owner, self.requested_lock_keys(ticket), ending)
     }
 

@@ -2,8 +2,8 @@
 //!
 //! | claim | while it does not tolerate a taint |
 //! |---|---|
-//! | for named locks | is set aside: it stands behind all others, and so holds back none |
-//! | for any of several locks | leaves the queue of that lock; it is set aside if all are tainted |
+//! | for named locks | is set aside: it stands behind all others, and so holds back none. It is refused instead if the taint was set by name |
+//! | for any of several locks | leaves the queue of that lock; it is set aside if fewer than its count are left |
 //! | with an offer | loses the offer |
 //!
 //! When the taint is removed, the claim has its old turn again.
@@ -105,6 +105,17 @@ impl Machine {
         keys.find_map(|key| self.untolerated_taints(ticket.zone, key, tolerated))
     }
 
+    /// The taints for which a waiting claim is refused. If it stayed, it would run after the claims
+    /// that tolerate them: an old deployment would replace the hotfix.
+    fn taints_refusing(&self, ticket: &Ticket) -> Option<Tags> {
+        let taints = ticket
+            .taints
+            .as_ref()
+            .filter(|_| !ticket.began_as_any_of_claim())?;
+        let mut keys = self.requested_lock_keys(ticket);
+        keys.find_map(|key| self.refusing_taints(ticket.zone, key, &taints.tolerated))
+    }
+
     /// Whether the channel that a worker was offered has been tainted since.
     fn is_offered_channel_tainted(&self, ticket: &Ticket) -> bool {
         let requested = ticket.requested_locks().and_then(LockSet::indirect);
@@ -129,7 +140,7 @@ impl Machine {
             return has_tainted_lock || self.is_offered_channel_tainted(ticket);
         }
         if !ticket.is_any_of_claim() {
-            return has_tainted_lock != taints.is_blocked;
+            return has_tainted_lock != taints.is_blocked || self.taints_refusing(ticket).is_some();
         }
         let is_open = |key: &[u8]| {
             let found = self.untolerated_taints(ticket.zone, key, &taints.tolerated);
@@ -138,7 +149,10 @@ impl Machine {
         let mut skipped = taints.skipped_locks.iter();
         skipped.any(|it| is_open(it.key.as_bytes()))
             || match taints.is_blocked {
-                true => self.requested_lock_keys(ticket).any(is_open),
+                true => {
+                    let open = self.requested_lock_keys(ticket).filter(|key| is_open(key));
+                    open.count() >= ticket.wanted_count()
+                }
                 false => has_tainted_lock,
             }
     }
@@ -184,6 +198,9 @@ impl Machine {
         if ticket.offered {
             return self.withdraw_offer(at, events);
         }
+        if let Some(taints) = self.taints_refusing(ticket) {
+            return self.refuse_ticket(at, Refusal::Tainted { taints }, events);
+        }
         let is_blocked = match ticket.is_any_of_claim() {
             true => !self.wait_for_untainted_locks(at),
             false => !ticket.is_blocked_by_taint(),
@@ -197,7 +214,7 @@ impl Machine {
         self.update_and_requeue_ticket(at, |ticket| ticket.set_blocked_by_taint(is_blocked));
     }
 
-    /// Lets a claim for any wait for its untainted locks only. If there is none, it stays in its queues,
+    /// Lets a claim for any wait for its untainted locks only. If there are too few, it stays in its queues,
     /// and the result is false.
     fn wait_for_untainted_locks(&mut self, at: Ref<Ticket>) -> bool {
         let zone = self.tickets.at(at).zone;
@@ -212,7 +229,7 @@ impl Machine {
         let awaited = self.requested_lock_set(self.tickets.at(at));
         let tainted = awaited.iter().filter(|it| is_tainted(self, it));
         let tainted: Vec<Part> = tainted.cloned().collect();
-        let has_open_lock = tainted.len() < awaited.count();
+        let has_open_lock = awaited.count() - tainted.len() >= self.tickets.at(at).wanted_count();
         if has_open_lock {
             let find = |it: &Part| self.locks.find(zone, it.key.as_bytes());
             let left: Vec<Ref<Lock>> = tainted.iter().filter_map(find).collect();

@@ -2,11 +2,11 @@
 //! granted. Holders stay, and can convert.
 //!
 //! A new claim is refused, so that the operator sees at once whom a taint stops. A waiting claim is set
-//! aside (`taint_review.rs`).
+//! aside or refused (`taint_review.rs`).
 //!
 //! The taints of a prefix apply to every path that begins with it. They are the data of the lock
 //! `{_prefix="deploy/"}`, so they are stored, moved, listed and recorded like those of any lock. Only
-//! `TaintPrefix` writes them, which needs more permission than a write.
+//! `TaintPrefix` and `EditTags` write them, which needs more permission than a write.
 
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
@@ -47,12 +47,31 @@ impl Machine {
         key: &[u8],
         tolerated: &Tags,
     ) -> Option<Tags> {
+        self.find_taints(zone, key, |it| !tolerated.tolerate(&it.taints))
+    }
+
+    /// Like [`Self::untolerated_taints`], if one that is not tolerated was set by name.
+    pub(super) fn refusing_taints(
+        &self,
+        zone: ZoneId,
+        key: &[u8],
+        tolerated: &Tags,
+    ) -> Option<Tags> {
+        self.find_taints(zone, key, |it| !tolerated.tolerate(&it.refusing_taints))
+    }
+
+    fn find_taints(
+        &self,
+        zone: ZoneId,
+        key: &[u8],
+        is_match: impl Fn(&LockMetadata) -> bool,
+    ) -> Option<Tags> {
         if self.metadata.len() == 0 {
             return None;
         }
         let own = self.metadata.get(zone, key).into_iter();
         let mut records = own.chain(self.tainted_prefixes_of(zone, key));
-        let found = records.find(|it| !tolerated.tolerate(&it.taints));
+        let found = records.find(|it| is_match(it));
         found.map(|it| Tags::from_canonical(&it.taints))
     }
 

@@ -33,7 +33,7 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         self.refresh_and_find_lock(zone, key, events);
         let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
-        self.narrow_to_transferred_lock(ticket, grant);
+        self.narrow_ticket(ticket, Some(grant));
         self.record_explained_grant_event(
             grant,
             LockEventKind::Released,
@@ -111,9 +111,8 @@ impl Machine {
             ),
             None => self.can_take_lock_now(queue_key, *claimed),
         };
-        let mut passed = claimed.iter().filter(|claimed| claimed.held_mode.is_some());
         let is_next = if ticket.is_any_of_claim() {
-            passed.any(is_free)
+            self.choose_locks(ticket, Some(grant)).is_some()
         } else {
             claimed.iter().all(is_free)
         };
@@ -123,20 +122,6 @@ impl Machine {
         let held = claimed.iter().copied().filter(|claimed| !is_free(claimed));
         let by = self.blocking_holders(queue_key, Some(grant), held);
         Err(Refusal::Held { by })
-    }
-
-    /// If the ticket wants any one of its locks, chooses the first one that the grant holds and
-    /// that is compatible with the other holders.
-    fn narrow_to_transferred_lock(&mut self, at: Ref<Ticket>, grant: Ref<Grant>) {
-        let ticket = self.tickets.at(at);
-        let passed = self.claimed_locks(ticket).find(|claimed| {
-            let old = self.grants.packed_mode_of(grant, claimed.lock);
-            old.is_some()
-                && self.can_lock_admit_mode(self.locks.at(claimed.lock), claimed.packed_mode, old)
-        });
-        if let Some(passed) = passed.filter(|_| ticket.is_any_of_claim()) {
-            self.narrow_ticket_to_lock(at, passed.lock);
-        }
     }
 
     /// Returns another grant that a re-entrant claim's session already has of the wanted locks. The

@@ -225,10 +225,10 @@ impl Machine {
         } else if let Some(by) = stuck {
             self.refuse_ticket(at, Refusal::UpgradeDeadlock { by }, events);
         } else if self.can_skip_offer(at) {
-            self.choose_first_free_lock(at);
+            self.narrow_ticket(at, None);
             self.grant_ticket(at, events);
         } else if self.pass_over_unless_present(at, events) {
-            self.choose_first_free_lock(at);
+            self.narrow_ticket(at, None);
             self.offer_locks(at);
             let ticket = self.tickets.at(at).id;
             events.push(Event::Offered { ticket });
@@ -246,16 +246,14 @@ impl Machine {
     }
 
     /// Whether a claim is first in all of its queues and fits. For a claim for any of several
-    /// locks, one queue is enough.
+    /// locks, as many queues as its count are enough.
     pub(in crate::machine) fn can_serve_ticket(&self, ticket: &Ticket) -> bool {
+        if ticket.is_any_of_claim() {
+            return self.choose_locks(ticket, None).is_some();
+        }
         let queue_key = ticket.queue_key();
         let mut claimed = self.claimed_locks(ticket);
-        let is_first = |claimed| self.can_take_lock_now(queue_key, claimed);
-        if ticket.is_any_of_claim() {
-            claimed.any(is_first)
-        } else {
-            claimed.all(is_first)
-        }
+        claimed.all(|claimed| self.can_take_lock_now(queue_key, claimed))
     }
 
     pub(in crate::machine) fn claimed_lock_count(&self, at: Ref<Ticket>) -> usize {

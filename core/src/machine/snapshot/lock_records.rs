@@ -96,6 +96,10 @@ impl SnapshotRecord for LockMetadata {
         to.u64(self.version.get());
         to.u64(self.fence.get());
         to.u64(self.gate.get());
+        if !self.refusing_taints.is_empty() {
+            to.string(&[]); // announces them, since no key is empty
+            to.string(&self.refusing_taints);
+        }
         let texts = [&self.key, &self.value, &self.labels, &self.taints];
         texts.iter().for_each(|text| to.string(text));
     }
@@ -106,6 +110,10 @@ impl SnapshotRecord for LockMetadata {
             version: Version::new(from.u64()?),
             fence: Fence::new(from.u64()?),
             gate: Fence::new(from.counter()?),
+            refusing_taints: match from.version >= 15 && from.skip_empty_string() {
+                true => read_tags(from)?.into(),
+                false => Box::default(),
+            },
             key: read_lock_key(from)?.into(),
             value: from.string(VALUE_BYTES_MAX)?.into(),
             labels: read_tags(from)?.into(),
@@ -407,6 +415,10 @@ impl SnapshotRecord for Ticket {
         write_claim_value(to, options.value.as_deref());
         write_owner(to, &options.owner);
         write_ticket_taints(to, self.taints.as_deref());
+        if let Some(count) = options.any_count {
+            to.u8(WITH_COUNT);
+            to.u8(count);
+        }
         if self.queued_at != self.since {
             to.u8(MOVED_BACK);
             to.stamp(self.queued_at);
@@ -442,6 +454,7 @@ impl SnapshotRecord for Ticket {
         let (value, requester) = read_claim_value(from, requester)?;
         let (owner, requester) = read_owner(from, requester)?;
         let (taints, requester) = read_ticket_taints(from, requester)?;
+        let (any_count, requester) = read_any_count(from, requester)?;
         let (queued_at, requester) = read_queue_time(from, requester, since)?;
         let options = GrantOptions {
             lifetime: life,
@@ -451,6 +464,7 @@ impl SnapshotRecord for Ticket {
             delay_ms,
             priority,
             any,
+            any_count,
             requested,
             value,
             user,
@@ -487,6 +501,20 @@ impl SnapshotRecord for Ticket {
             taints,
             requester,
         })
+    }
+}
+
+/// Stands before the kind of a ticket that began as a claim for any.
+const WITH_COUNT: u8 = 15;
+
+/// The count that `kind` announces, if any, and the kind that follows.
+fn read_any_count(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<u8>, u8)> {
+    if kind != WITH_COUNT || from.version < 15 {
+        return Ok((None, kind));
+    }
+    match from.u8()? {
+        count if (1..=CLAIM_KEYS_MAX).contains(&count.into()) => Ok((Some(count), from.u8()?)),
+        other => from.invalid_value_error(1, "a count of locks, 1 to 64", other.into()),
     }
 }
 

@@ -142,6 +142,12 @@ impl<'a> StateReader<'a> {
         self.offset = at;
     }
 
+    /// Skips the next string if it is empty, and returns whether it was.
+    pub(super) fn skip_empty_string(&mut self) -> bool {
+        let rest = self.bytes.get(self.offset..).unwrap_or_default();
+        rest.starts_with(&[0, 0]) && self.u16().is_ok()
+    }
+
     pub(super) const fn skip_rest(&mut self) {
         self.offset = self.bytes.len();
     }

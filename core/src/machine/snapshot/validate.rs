@@ -9,6 +9,7 @@ use crate::machine::store::holders_by_mode::{HolderCounts, PackedMode};
 use crate::machine::store::records::{
     Grant, Hold, KeyedRequest, Lock, LockMetadata, QueueEntry, Session, Ticket, User, WaitQueue,
 };
+use crate::protocol::tags::Tags;
 
 /// The result of a check. The error says what was expected.
 pub(super) type ValidationResult = Result<(), &'static str>;
@@ -51,6 +52,11 @@ impl Restorable for LockMetadata {
         let is_blank = self.is_blank();
         let has_version = self.version > Version::default();
         ensure(is_blank != has_version, "a version of what is written")?;
+        let taints = Tags::from_canonical(&self.taints);
+        ensure(
+            taints.tolerate(&self.refusing_taints),
+            "refusing taints among the taints",
+        )?;
         let has_gate = self.gate > Fence::default();
         ensure(has_gate || !is_blank, "something written, or a gate")?;
         let highest = machine.zones.get(&self.zone).map(|zone| zone.fence);

@@ -9,6 +9,7 @@ use super::zone_quota_usage::ZoneCounts;
 use crate::base::collections::hash_index::{HashIndex, NameHasher};
 use crate::base::collections::named_table::NamedTable;
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::base::limits::CLAIM_LIMITS_MAX;
 use crate::base::lock_name_pairs::RawPair;
@@ -71,6 +72,20 @@ pub(in crate::machine) struct ApplicableLimit<'r> {
     pub(in crate::machine) counter: Key,
     /// Whether overrides count instead.
     pub(in crate::machine) is_replaced: bool,
+}
+
+/// A new override counts from zero. If a stricter one replaced its rate, it would admit further claims
+/// within the period. After one period the rate refuses nothing that the override allows.
+fn keep_rate_beside_stricter_overrides(family: &mut [ApplicableLimit<'_>]) {
+    if let [rate, overrides @ ..] = family
+        && rate.limit.period_ms.is_some()
+    {
+        let name_count = |limit: &Limit| limit.group.raw_pairs().count();
+        rate.is_replaced = overrides.iter().any(|it| {
+            it.limit.capacity() > rate.limit.capacity()
+                || name_count(it.limit) > name_count(rate.limit)
+        });
+    }
 }
 
 struct TrieSearch<'a, 'r> {
@@ -159,11 +174,16 @@ impl LimitStore {
         &self,
         zone: ZoneId,
         pairs: &[u8],
+        level: Level,
     ) -> Result<Vec<ApplicableLimit<'_>>, Refusal> {
         let mut found = Vec::new();
         if self.counts.get(zone) > 0 {
             found.reserve(USUAL_LIMITS);
             self.search_trie((zone, None), pairs, &mut found);
+        }
+        if level >= Level::VERSION_0_4 && self.has_rates() {
+            let families = found.chunk_by_mut(|_, next| next.limit.overridden_name().is_some());
+            families.for_each(keep_rate_beside_stricter_overrides);
         }
         let table = Table::Applying;
         let are_few = found.len() <= CLAIM_LIMITS_MAX;

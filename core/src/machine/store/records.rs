@@ -49,6 +49,8 @@ pub(in crate::machine) struct LockMetadata {
     pub(in crate::machine) value: Box<[u8]>,
     pub(in crate::machine) labels: Box<[u8]>,
     pub(in crate::machine) taints: Box<[u8]>,
+    /// Those of the taints that also refuse waiting claims for named locks.
+    pub(in crate::machine) refusing_taints: Box<[u8]>,
 }
 
 /// A claim that holds its locks.
@@ -220,8 +222,10 @@ pub(in crate::machine) struct GrantOptions {
     pub(in crate::machine) reentrant: bool,
     pub(in crate::machine) delay_ms: u16,
     pub(in crate::machine) priority: u8,
-    /// One of its locks is enough. After one was chosen, it no longer waits for the others.
+    /// Some of its locks are enough. After they were chosen, it no longer waits for the others.
     pub(in crate::machine) any: bool,
+    /// From level 5 on, how many locks a claim for any takes. It stays after they were chosen.
+    pub(in crate::machine) any_count: Option<u8>,
     /// The locks that an indirect claim named. Its queue entries are for those that the server found.
     pub(in crate::machine) requested: Option<Box<LockSet>>,
     /// The value that the grant writes on its first lock.
@@ -240,6 +244,7 @@ impl GrantOptions {
             delay_ms: 0,
             priority: 0,
             any: false,
+            any_count: None,
             requested: None,
             value: None,
             user: None,

@@ -11,6 +11,8 @@ use crate::base::time::ClusterTime;
 use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Hold, Lock};
 use crate::protocol::key::Key;
+use alloc::format;
+use alloc::string::String;
 
 /// Whether a grant holds a lock, at one position of the log.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -23,6 +25,20 @@ pub struct Verdict {
     pub held: Option<HolderView>,
     /// The highest fence that holds the lock. `None` if it has no holder.
     pub highest: Option<Fence>,
+}
+
+impl HolderView {
+    /// The warning for a release with this minimum time, if the lease ends before it.
+    pub fn min_hold_warning(&self, at_least_ms: u64) -> Option<String> {
+        let remaining_ms = self.remaining_ms.filter(|_| self.revoked_ms.is_none())?;
+        // Both times are rounded down.
+        (self.held_ms + remaining_ms + 2 < at_least_ms).then(|| {
+            format!(
+                "the lock opens in {} s, when its lease ends, and so before its minimum time: take it with a ttl of at least that time",
+                remaining_ms.div_ceil(1000)
+            )
+        })
+    }
 }
 
 impl Machine {
@@ -51,6 +67,17 @@ impl Machine {
             held: view,
             highest: lock.and_then(|lock| self.highest_live_fence(lock, now)),
         }
+    }
+
+    /// The first lock of a grant that meets a condition.
+    pub(crate) fn find_lock_of_grant(
+        &self,
+        zone: ZoneId,
+        fence: Fence,
+        is_match: impl FnMut(&Key) -> bool,
+    ) -> Option<Key> {
+        let locks = self.held_lock_set(self.live_grant_by_fence(zone, fence)?);
+        locks.iter().map(|part| part.key.clone()).find(is_match)
     }
 
     /// What the token of a valid grant is bound to besides its fence: the first key and the

@@ -4,7 +4,7 @@ use super::backlog::ReadyQuery;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PACE_EVENTS_MAX;
 use crate::base::time::ClusterTime;
-use crate::config::{Identity, PermittedLocks};
+use crate::config::{Identity, PermittedLocks, Verb};
 use crate::machine::ReadBudget;
 use crate::node::Node;
 use crate::node::input::{Proof, Query, Verify};
@@ -13,9 +13,7 @@ use crate::node::rights::{redact_lock_view, redact_refusal};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::key::Key;
-use crate::query::{
-    self, DryRun, Listing, LockSearch, QueryProgress, QueryReader, SessionContents,
-};
+use crate::query::{self, DryRun, Page, QueryProgress, QueryReader, SessionContents};
 use alloc::boxed::Box;
 use core::task::{Poll, ready};
 
@@ -57,12 +55,13 @@ impl Node {
             visible: &sight,
             now: ready.stamp.max(self.machine.stamp()),
         };
-        self.answer_query((identity, reader), &ready.query, progress, budget)
+        self.answer_query(identity, reader, &ready.query, progress, budget)
     }
 
     fn answer_query(
         &self,
-        (identity, reader): (&Identity, QueryReader<'_>),
+        identity: &Identity,
+        reader: QueryReader<'_>,
         query: &Query,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
@@ -129,33 +128,42 @@ impl Node {
                 budget.charge(sight.pattern_count());
                 self.history_reply(identity, sight, live)
             }
-            Query::List(listing) => {
-                ready!(self.lock_list_reply(reader, listing, None, progress, budget))
-            }
-            Query::Search(search) => {
-                let listing = search.listing();
-                ready!(self.lock_list_reply(reader, listing, Some(search), progress, budget))
+            Query::List(_) | Query::Search(_) | Query::Pool(_) | Query::Holder { .. } => {
+                let page = ready!(self.poll_lock_page(identity, reader, query, progress, budget));
+                Reply::Locks { page, slot, stamp }
             }
         })
     }
 
-    fn lock_list_reply(
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "the caller lists all queries"
+    )]
+    fn poll_lock_page(
         &self,
+        identity: &Identity,
         reader: QueryReader<'_>,
-        listing: &Listing,
-        search: Option<&LockSearch>,
+        query: &Query,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
-    ) -> Poll<Reply> {
-        let mut page = ready!(reader.poll_lock_list(listing, search, progress, budget));
-        for view in &mut page.locks {
-            redact_lock_view(view, reader.visible);
-        }
-        let slot = self.machine.applied();
-        Poll::Ready(Reply::Locks {
-            page,
-            slot,
-            stamp: reader.now,
+    ) -> Poll<Page> {
+        let page = match query {
+            Query::List(listing) => reader.poll_lock_list(listing, None, progress, budget),
+            Query::Search(search) => {
+                reader.poll_lock_list(search.listing(), Some(search), progress, budget)
+            }
+            Query::Pool(search) => {
+                let lockable = self.permitted_locks((identity, reader.zone), Verb::Lock);
+                reader.poll_pool(search, &lockable.unwrap_or_default(), progress, budget)
+            }
+            Query::Holder { fence } => Poll::Ready(reader.find_holder(*fence, budget)),
+            _ => panic!("the query is answered with a page of locks"),
+        };
+        page.map(|mut page| {
+            for view in &mut page.locks {
+                redact_lock_view(view, reader.visible);
+            }
+            page
         })
     }
 

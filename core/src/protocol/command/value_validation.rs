@@ -45,6 +45,16 @@ impl Acquire {
         self.any.is_none() && !self.reentrant && self.parts.indirect().is_none()
     }
 
+    pub(crate) fn check_count(&self) -> Result<(), &'static str> {
+        if self.any.is_none() && self.parts.has_pool_options() {
+            return Err("only a claim for any of several locks can have a count");
+        }
+        match (1..=self.parts.count()).contains(&self.parts.wanted_count()) {
+            true => Ok(()),
+            false => Err("the count must be from 1 to the number of locks to choose from"),
+        }
+    }
+
     pub(crate) fn check_value(&self) -> Result<(), &'static str> {
         match self.parts.value() {
             Some(value) if value.len() > VALUE_BYTES_MAX => Err("the value is too long"),

@@ -24,8 +24,7 @@ pub(super) fn write_claim(acquire: &Acquire, to: &mut Vec<u8>) -> u16 {
     acquire.life.write_to(to);
     acquire.holder.write_to(to);
     acquire.wait_ms.write_to(to);
-    let has_extras = acquire.parts.value().is_some() || acquire.parts.owner().is_some();
-    if !acquire.tolerates.is_empty() || acquire.any.is_some() || has_extras {
+    if !acquire.tolerates.is_empty() || acquire.any.is_some() || acquire.parts.has_extras() {
         write_options(acquire, to);
         return OPTIONS;
     }
@@ -58,6 +57,8 @@ fn write_options(acquire: &Acquire, to: &mut Vec<u8>) {
         any.is_some(),
         acquire.parts.value().is_some(),
         acquire.parts.owner().is_some(),
+        acquire.parts.explicit_count().is_some(),
+        acquire.parts.search_hash().is_some(),
     ];
     write_count(is_set.iter().filter(|is_set| **is_set).count(), to);
     if *reentrant {
@@ -86,6 +87,14 @@ fn write_options(acquire: &Acquire, to: &mut Vec<u8>) {
     if let Some(owner) = acquire.parts.owner() {
         6_u8.write_to(to);
         owner.write_to(to);
+    }
+    if let Some(count) = acquire.parts.explicit_count() {
+        7_u8.write_to(to);
+        count.write_to(to);
+    }
+    if let Some(hash) = acquire.parts.search_hash() {
+        8_u8.write_to(to);
+        hash.write_to(to);
     }
 }
 
@@ -126,6 +135,12 @@ pub(super) fn read_claim(number: u16, from: &mut FieldReader<'_>) -> Result<Acqu
                 4 => acquire.any = Some(LogField::read_from(from)?),
                 5 => acquire.parts = acquire.parts.with_value(Some(LogField::read_from(from)?)),
                 6 => acquire.parts = acquire.parts.with_owner(Some(LogField::read_from(from)?)),
+                7 => acquire.parts = acquire.parts.with_count(Some(LogField::read_from(from)?)),
+                8 => {
+                    acquire.parts = acquire
+                        .parts
+                        .with_search_hash(Some(LogField::read_from(from)?))
+                }
                 _ => return Err(CodecError::Body { number }),
             }
         }

@@ -36,7 +36,7 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     let wait_ms = registers.int(n::LOCK_WAIT_TIMEOUT_MS);
     let wait_ms = match execute {
         n::SET_LOCK_WAIT => wait_ms.unwrap_or(WAIT_MS_MAX),
-        n::SET_OWNED_LOCK => wait_ms.unwrap_or(0),
+        n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS => wait_ms.unwrap_or(0),
         _ if wait_ms.is_some_and(|wait_ms| wait_ms > 0) => {
             let reason = "SET_LOCK does not wait; SET_LOCK_WAIT does";
             return Err(bad_value(n::LOCK_WAIT_TIMEOUT_MS, reason));
@@ -44,8 +44,20 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
         _ => 0,
     };
     let parts = LockSet::get(registers, n::ADD_KEY)?.with_value(Field::get(registers, n::VALUE)?);
+    let count = match execute {
+        n::SET_COUNTED_LOCKS => Some(Field::get(registers, n::LOCK_COUNT)?),
+        _ if registers.int(n::LOCK_COUNT).is_some() => {
+            return Err(bad_value(
+                n::LOCK_COUNT,
+                "only SET_COUNTED_LOCKS takes a count",
+            ));
+        }
+        _ => None,
+    };
     Ok(Acquire {
-        parts: parts.with_owner(read_owner(registers, execute)?),
+        parts: parts
+            .with_owner(read_owner(registers, execute)?)
+            .with_count(count),
         life,
         wait_ms,
         holder: Field::get(registers, n::HOLDER)?,
@@ -57,9 +69,11 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     })
 }
 
-/// A claim with an owner has a command of its own, since earlier servers would skip the register.
+/// A claim with an owner or a count has its own command, since earlier servers would skip the register.
 fn read_owner(registers: &Registers, execute: u16) -> Result<Option<Bytes>, RegisterError> {
-    if execute != n::SET_OWNED_LOCK {
+    let is_counted_with_owner =
+        execute == n::SET_COUNTED_LOCKS && registers.text(n::OWNER).is_some();
+    if execute != n::SET_OWNED_LOCK && !is_counted_with_owner {
         return match registers.text(n::OWNER) {
             Some(_) => Err(bad_value(n::OWNER, "only SET_OWNED_LOCK takes an owner")),
             None => Ok(None),
@@ -94,11 +108,11 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
     put_field!(out, tolerates: [TOLERATES]);
     any.put(out, n::ANY);
     put_field!(out, wait_ms: [LOCK_WAIT_TIMEOUT_MS]);
+    parts.owner().cloned().put(out, n::OWNER);
+    parts.explicit_count().put(out, n::LOCK_COUNT);
     match parts.owner() {
-        Some(owner) => {
-            owner.put(out, n::OWNER);
-            n::SET_OWNED_LOCK
-        }
+        _ if parts.explicit_count().is_some() => n::SET_COUNTED_LOCKS,
+        Some(_) => n::SET_OWNED_LOCK,
         None if *wait_ms == 0 => n::SET_LOCK,
         None => n::SET_LOCK_WAIT,
     }

@@ -7,7 +7,8 @@ use super::stream_registers::{RegisterError, Registers, missing_register};
 use crate::base::ids::Fence;
 use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::command::Write;
-use crate::query::MetadataView;
+use crate::protocol::tag_edit::TagEdit;
+use crate::query::{MetadataView, PoolSearch};
 use alloc::boxed::Box;
 use bytes::BufMut;
 
@@ -19,6 +20,26 @@ fields! {
         value: [VALUE]
         labels: [LABELS]
         taints: [TAINTS]
+    }
+}
+
+fields! {
+    TagEdit {
+        key: LOCK_NAME
+        is_of_taints: [OF_TAINTS]
+        set: [NEW_TAGS]
+        removed: [OLD_TAGS]
+    }
+}
+
+fields! {
+    PoolSearch {
+        prefix: [KEY_PREFIX]
+        selector: SELECTOR
+        labels: LABEL_SELECTOR
+        tolerates: [POOL_TOLERATES]
+        prefers_first: [POOL_FIRST]
+        seed: POOL_SEED
     }
 }
 

@@ -100,6 +100,12 @@ schema! { numbers [commands!] {
     THREADS = 0x001f Register,
     /// 1: the claim waits for the removal of a taint.
     TAINTED = 0x0020 Register,
+    /// How many locks `SET_COUNTED_LOCKS` takes.
+    LOCK_COUNT = 0x0021 Register,
+    /// 1: `EDIT_TAGS` changes taints, and not labels.
+    OF_TAINTS = 0x0022 Register,
+    /// 1: the list for a pool has its first free locks by name.
+    POOL_FIRST = 0x0023 Register,
 
     /// Number of an execute command that this server knows; repeated.
     CAPABILITY = 0x1000 Register,
@@ -217,6 +223,8 @@ schema! { numbers [commands!] {
     ITEMS_FAILED = 0x3033 Register,
     /// Bytes that count towards a queue's bound.
     QUEUE_BYTES = 0x3034 Register,
+    /// A random number. With it, `LIST` chooses the locks that a claim for a pool should name.
+    POOL_SEED = 0x3035 Register,
 
     /// Session of the request; 0: none. Stays.
     SESSION_ID = 0x4000 Register,
@@ -327,6 +335,12 @@ schema! { numbers [commands!] {
     SET_OWNED_LOCK = 0x7048 Execute,
     /// Finds the grant of an owner, with its token.
     FIND_OWNED = 0x7049 Execute,
+    /// Takes `LOCK_COUNT` of several locks. It waits for `LOCK_WAIT_TIMEOUT_MS`, if that is set.
+    SET_COUNTED_LOCKS = 0x704e Execute,
+    /// Sets and removes labels or taints by name.
+    EDIT_TAGS = 0x704f Execute,
+    /// Finds the holder and the lock of a fence.
+    FIND_HOLDER = 0x7050 Execute,
 
     /// Name of the holder, for people.
     HOLDER = 0x8000 Register,
@@ -413,6 +427,12 @@ schema! { numbers [commands!] {
     TAINTED_PREFIX = 0xa013 Register,
     /// The taints of `TAINTED_PREFIX`.
     PREFIX_TAINTS = 0xa014 Register,
+    /// In the form of `LABELS`: the pairs that `EDIT_TAGS` sets; in its answer, all after the change.
+    NEW_TAGS = 0xa015 Register,
+    /// In the form of `LABELS`: pairs whose names `EDIT_TAGS` removes; in its answer, all before the change.
+    OLD_TAGS = 0xa016 Register,
+    /// The taints that the claim for a pool tolerates.
+    POOL_TOLERATES = 0xa017 Register,
 
     /// The claim waits. Its end comes later under the same `REQUEST_ID`.
     ACCEPTED = 0xc000 Answer,
@@ -428,7 +448,9 @@ pub const fn text_bytes_max(number: u16) -> usize {
         HOLDER | TAKEN_BY | FAILED_WORKER => HOLDER_BYTES_MAX,
         OWNER => OWNER_BYTES_MAX,
         VALUE => VALUE_BYTES_MAX,
-        LABELS | TAINTS | PREFIX_TAINTS | TOLERATES => TAGS_BYTES_MAX,
+        LABELS | TAINTS | PREFIX_TAINTS | TOLERATES | NEW_TAGS | OLD_TAGS | POOL_TOLERATES => {
+            TAGS_BYTES_MAX
+        }
         _ => match number >> 12 {
             8 => 255,
             9 => NAME_BYTES_MAX,

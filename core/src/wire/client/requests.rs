@@ -1,6 +1,6 @@
 //! Encodes requests on the client, and decodes them on the server.
 
-use super::fields::Field;
+use super::fields::{Field, Fields};
 use super::limits_and_queues::{put_failure_cause, read_failure_report};
 use super::lock_claim::{put_acquire, read_acquire, read_claim_signature};
 use super::lock_events::{put_event_query, put_watch, read_event_query, read_watch};
@@ -11,7 +11,7 @@ use crate::base::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
 use crate::base::limits::{ATTEMPTS_DEFAULT, PAGE_MAX, TTL_MS_DEFAULT};
 use crate::base::token::PublicKey;
 use crate::config::{Principal, SharedConfig};
-use crate::node::input::{ClientRequest, Convert, Query, Request, RequestTiming, Verify};
+use crate::node::input::{Admin, ClientRequest, Convert, Query, Request, RequestTiming, Verify};
 use crate::protocol::command::{Force, Kill, RetryIdentity};
 use crate::protocol::schema::schema;
 use crate::query::{ItemQuery, LimitQuery, Listing, Paging};
@@ -58,11 +58,21 @@ schema! { native_asks [messages!] {
         ClientRequest::Watch(watch) => put_watch(out, watch),
         // The zone was written before.
         ClientRequest::Elsewhere { ask, .. } => put_operation(out, ask),
+        ClientRequest::Admin(Admin::EditTags(edit)) => {
+            edit.put_fields(out);
+            n::EDIT_TAGS
+        }
         // Servers refuse this command, because operators use HTTP.
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
     get {
-        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK => ClientRequest::Acquire(read_acquire(registers, execute)?),
+        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS => {
+            ClientRequest::Acquire(read_acquire(registers, execute)?)
+        }
+        n::EDIT_TAGS => ClientRequest::edit_tags(Fields::get_fields(registers)?),
+        n::LIST if registers.int(n::POOL_SEED).is_some() => {
+            Query::Pool(Box::new(Fields::get_fields(registers)?)).into_request(registers.flag(n::STALE)?)
+        }
         n::WRITE => read_write_request(registers)?,
         n::EXPLAIN => ClientRequest::Explain {
             ask: Box::new(read_request_body(registers, read_explained_opcode(registers)?)?),
@@ -99,12 +109,18 @@ messages! {
             = selector:SELECTOR order:{ORDER or Default::default()} after:KEY_AFTER
               limit:{LIMIT or PAGE_MAX};
         FIND_OWNED OwnedGrant { key, owner } = key:LOCK_NAME owner:OWNER;
+        FIND_HOLDER Holder { fence } = fence:FENCE;
         PLACE Position { ticket } = ticket:TICKET;
         BELONGINGS SessionContents { session, after } = session:(SESSION_ID) after:[FENCE];
     }
     Query: put_query(out), query(registers, execute);
     put {
         Query::Events(query) => put_event_query(out, query),
+        // An earlier server skips the registers of a pool, and lists its first locks.
+        Query::Pool(search) => {
+            search.put_fields(out);
+            n::LIST
+        }
         // Only HTTP asks the first six, and `EXPLAIN` is encoded as a request.
         Query::Config
         | Query::Snapshot
@@ -232,6 +248,7 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
         n::SET_LOCK,
         n::SET_LOCK_WAIT,
         n::SET_OWNED_LOCK,
+        n::SET_COUNTED_LOCKS,
         n::CONVERT,
         n::EXPLAIN,
     ]

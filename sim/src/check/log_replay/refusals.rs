@@ -175,6 +175,7 @@ impl LogReplay {
             | Table::QueueBytes
             | Table::ItemBytes
             | Table::TaintedPrefixes
+            | Table::Tags
             | Table::Selectors => false,
             Table::Taken => match &command.operation {
                 Operation::Force(force) => {

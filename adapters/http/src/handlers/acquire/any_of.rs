@@ -5,20 +5,33 @@ use crate::request::params::{AnyOfStrategy, ClaimParams, resolve_lock_mode};
 use crate::response::problem::{Problem, reject_field_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
-use tenure_core::base::limits::PAGE_MAX;
+use tenure_core::base::hash::hash64_seeded;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::{Key, encode_path_prefix};
-use tenure_core::protocol::lock_set::{LockSet, fitting_keys};
-use tenure_core::protocol::tags::Tags;
-use tenure_core::query::Listing;
+use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::query::{LockView, PoolSearch, Selector};
+
+/// The locks of a claim.
+pub(crate) struct Candidates {
+    pub(crate) locks: LockSet,
+    /// Those that a search has found tainted. The lock after each would get its turns too.
+    tainted: Vec<Key>,
+}
+
+impl From<LockSet> for Candidates {
+    fn from(locks: LockSet) -> Self {
+        let tainted = Vec::new();
+        Self { locks, tainted }
+    }
+}
 
 /// The locks that match the request, as this server knows them. The claim names exactly these, even
 /// if others match later.
 pub(crate) async fn find_candidate_locks(
     context: &Context,
     claim: &mut ClaimParams,
-) -> Result<LockSet, Problem> {
+) -> Result<Candidates, Problem> {
     let mode = resolve_lock_mode(claim.sharing_params())?;
     if !has_search_fields(claim) {
         let detail =
@@ -26,51 +39,66 @@ pub(crate) async fn find_candidate_locks(
         return Err(Problem::missing_field("all", detail));
     }
     let prefix = claim.prefix.take();
-    let mut listing = Listing {
+    let search = PoolSearch {
         prefix: prefix
             .as_deref()
             .map_or_else(Bytes::new, encode_path_prefix),
         selector: claim.selector.take(),
         labels: claim.condition.take(),
-        tolerates: Some(claim.tolerates.clone().unwrap_or(Tags::NONE)),
-        limit: PAGE_MAX,
-        ..Listing::default()
+        tolerates: claim.tolerates.clone().unwrap_or_default(),
+        prefers_first: matches!(claim.any, Some(AnyOfStrategy::First)),
+        seed: random_number(),
     };
-    let mut found = search_locks(context, listing.clone(), true).await?;
-    if found.is_empty() {
-        // The client may have written the labels a moment ago at another server, so ask the leader
-        // too.
-        found = search_locks(context, listing.clone(), false).await?;
+    let wanted = claim.lock_count.map_or(1, usize::from);
+    let mut found = search_locks(context, &search, true).await?;
+    if found.iter().filter(|it| it.card.is_none()).count() < wanted {
+        // The client may have written the labels a moment ago at another server, so ask the leader too.
+        found = search_locks(context, &search, false).await?;
     }
-    // A claim skips tainted locks until they are repaired, and is refused for the right reason if there are
-    // no others. With the other strategies, the lock after a tainted one would get its turns too.
-    if found.is_empty() || matches!(claim.any, Some(AnyOfStrategy::First)) {
-        listing.tolerates = None;
-        let all = search_locks(context, listing, !found.is_empty()).await?;
-        found = fitting_keys(found.into_iter().chain(all));
+    if (1..wanted).contains(&found.len()) {
+        return Err(Problem::not_found(
+            "fewer locks match than `count` asks for",
+        ));
     }
     let detail = "no lock matches: only locks that are in use, or have labels, can be found";
-    LockSet::alike(found, mode).map_err(|_| Problem::not_found(detail))
+    let locks = LockSet::alike(found.iter().map(|it| it.key.clone()), mode);
+    let locks = locks.map_err(|_| Problem::not_found(detail))?;
+    let tainted = found.into_iter().filter(|it| it.card.is_some());
+    Ok(Candidates {
+        locks: locks.with_search_hash(Some(search_hash(&search))),
+        tainted: tainted.map(|it| it.key).collect(),
+    })
+}
+
+/// A hash of what the client has written, which is the same at each server.
+fn search_hash(search: &PoolSearch) -> u64 {
+    let text = |it: Option<&Selector>| it.map(Selector::to_string).unwrap_or_default();
+    let selector = text(search.selector.as_ref());
+    let labels = text(search.labels.as_ref());
+    [&*search.prefix, selector.as_bytes(), labels.as_bytes()]
+        .into_iter()
+        .fold(0, hash64_seeded)
+}
+
+/// The hasher has random keys, which is enough to spread the callers.
+fn random_number() -> u64 {
+    RandomState::new().hash_one(())
 }
 
 const fn has_search_fields(claim: &ClaimParams) -> bool {
     claim.prefix.is_some() || claim.selector.is_some() || claim.condition.is_some()
 }
 
-/// The locks that match, at most as many as one claim can name.
 async fn search_locks(
     context: &Context,
-    listing: Listing,
+    search: &PoolSearch,
     is_stale: bool,
-) -> Result<Vec<Key>, Problem> {
-    let page = match context
-        .query_node(Query::List(listing).into_request(is_stale))
-        .await?
-    {
-        Reply::Locks { page, .. } => page,
-        reply => return Err(reply_to_problem(reply)),
-    };
-    Ok(fitting_keys(page.locks.into_iter().map(|lock| lock.key)))
+) -> Result<Vec<LockView>, Problem> {
+    let query = Query::Pool(Box::new(search.clone()));
+    match context.query_node(query.into_request(is_stale)).await? {
+        Reply::Locks { page, .. } => Ok(page.locks),
+        reply => Err(reply_to_problem(reply)),
+    }
 }
 
 /// Refuses fields that would otherwise be ignored. A claim either names its locks, or searches for
@@ -90,6 +118,12 @@ pub(crate) fn check_search_fields(claim: &ClaimParams) -> Result<(), Problem> {
     )?;
     let detail = "a claim with `limits` takes all locks that it names";
     reject_field_if(claim.any.is_some() && claim.limits.is_some(), "any", detail)?;
+    let detail = "it needs `any`, and several locks to choose from";
+    reject_field_if(
+        claim.lock_count.is_some() && claim.any.is_none(),
+        "count",
+        detail,
+    )?;
     let overlaps = claim.overlap == Some(true);
     reject_field_if(overlaps && !has_pairs, "overlap", "it needs `key_values`")
 }
@@ -98,7 +132,7 @@ pub(crate) fn check_search_fields(claim: &ClaimParams) -> Result<(), Problem> {
 pub(crate) fn first_candidate_index(
     context: &Context,
     claim: &ClaimParams,
-    locks: &LockSet,
+    candidates: &Candidates,
 ) -> Result<Option<u8>, Problem> {
     match claim.any {
         None if has_search_fields(claim) => {
@@ -107,16 +141,28 @@ pub(crate) fn first_candidate_index(
         }
         None => Ok(None),
         Some(AnyOfStrategy::First) => Ok(Some(0)),
-        Some(AnyOfStrategy::RoundRobin) => {
+        Some(AnyOfStrategy::RoundRobin) => Ok(candidates.choose_untainted(|untainted| {
             let turns = &context.state().round_robin;
-            let turn = turns.next_index(context.zone(), locks, !context.is_dry_run());
-            Ok(u8::try_from(turn).ok())
-        }
-        Some(AnyOfStrategy::Random) => {
-            let count = u64::try_from(locks.count()).unwrap_or(1);
-            // The hasher has random keys, which is enough to spread the callers.
-            let random = RandomState::new().hash_one(count) % count;
-            Ok(u8::try_from(random).ok())
-        }
+            turns.next_index(context.zone(), untainted, !context.is_dry_run())
+        })),
+        Some(AnyOfStrategy::Random) => Ok(candidates.choose_untainted(|untainted| {
+            usize::try_from(random_number() >> 32).unwrap_or(0) % untainted.count()
+        })),
+    }
+}
+
+impl Candidates {
+    /// The index among all locks of the untainted one whose index `choose` returns.
+    fn choose_untainted(&self, choose: impl FnOnce(&LockSet) -> usize) -> Option<u8> {
+        let untainted = self
+            .locks
+            .iter()
+            .filter(|it| !self.tainted.contains(&it.key));
+        let Ok(untainted) = LockSet::new(untainted.cloned().collect()) else {
+            return Some(0);
+        };
+        let chosen = untainted.iter().nth(choose(&untainted));
+        let before = self.locks.iter().take_while(|it| Some(*it) != chosen);
+        u8::try_from(before.count()).ok()
     }
 }

@@ -55,7 +55,7 @@ impl ClaimParams {
     /// The claim on these locks.
     pub(crate) fn into_acquire(
         self,
-        locks: LockSet,
+        candidates: any_of::Candidates,
         context: &Context,
     ) -> Result<Acquire, Problem> {
         let life = self.grant_lifetime()?;
@@ -64,7 +64,11 @@ impl ClaimParams {
         reject_field_if(reentrant && life != Lifetime::Session, "reentrant", detail)?;
         let value = self.claim_value.as_ref().filter(|it| !it.is_empty());
         let detail = "a claim with a value is for one lock: write the value after the grant";
-        reject_field_if(value.is_some() && locks.iter().count() > 1, "value", detail)?;
+        reject_field_if(
+            value.is_some() && candidates.locks.count() > 1,
+            "value",
+            detail,
+        )?;
         let detail = "an owner would bypass the signature of `public_key`";
         reject_field_if(
             self.owner.is_some() && self.public_key.is_some(),
@@ -81,8 +85,10 @@ impl ClaimParams {
         };
         Ok(Acquire {
             life,
-            any: any_of::first_candidate_index(context, &self, &locks)?,
-            parts: locks
+            any: any_of::first_candidate_index(context, &self, &candidates)?,
+            parts: candidates
+                .locks
+                .with_count(self.lock_count.filter(|count| *count != 1))
                 .with_value(
                     self.claim_value
                         .filter(|it| !it.is_empty())

@@ -3,18 +3,39 @@
 use crate::context::{Context, respond};
 use crate::handlers::lock_bodies::WrittenBody;
 use crate::request::params::requests;
+use crate::response::json_document::documents;
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use http::header::IF_MATCH;
+use tenure_core::base::ids::Version;
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command;
 use tenure_core::protocol::key::Key;
+use tenure_core::protocol::tag_edit::TagEdit;
+use tenure_core::protocol::tags::Tags;
 
 requests! {
     /// Writes data on a lock.
     WriteParams { token, signature, session, seq, done_through, version, value, labels, taints }
     /// Writes the taints of a prefix.
     TaintPrefixParams { prefix, taints }
+    /// Changes labels or taints by name.
+    EditParams { set, removed_names }
+    /// Changes the taints of a prefix by name.
+    EditPrefixParams { prefix, set, removed_names }
+}
+
+documents! {
+    /// Labels or taints were changed by name.
+    struct EditedBody of(key: &Key, version: Version, old: &Tags, new: &Tags) {
+        lock: String = key.to_string(),
+        /// The version of the lock's data.
+        version: String = version.to_string(),
+        /// All labels or taints before the change.
+        old: String = old.to_string(),
+        /// All of them after it.
+        new: String = new.to_string(),
+    }
 }
 
 /// Writes data on a lock, on behalf of its holder if there is a token.
@@ -47,12 +68,7 @@ pub(crate) async fn taint_prefix(
     context: Context,
     fields: Box<TaintPrefixParams>,
 ) -> HandlerResult {
-    // An empty variable must not freeze the whole zone.
-    let detail = "the beginning of the paths is required, such as deploy/, or * for all paths";
-    let prefix = fields.prefix.filter(|text| !text.is_empty());
-    let prefix = prefix.ok_or_else(|| Problem::missing_field("prefix", detail))?;
-    let key = Key::for_path_prefix(prefix.strip_suffix('*').unwrap_or(&prefix))
-        .map_err(|error| Problem::bad_value("prefix", error.to_string()))?;
+    let key = prefix_key(fields.prefix)?;
     let detail = "the taints are required, such as freeze=audit; an empty text removes them";
     let taints = fields.taints;
     let request = ClientRequest::TaintPrefix {
@@ -63,4 +79,53 @@ pub(crate) async fn taint_prefix(
         .submit_change(context.idempotency_identity()?, request)
         .await?;
     respond!(decided, Answer::Written { version } => WrittenBody::of(&key, version))
+}
+
+fn prefix_key(prefix: Option<String>) -> Result<Key, Problem> {
+    // An empty variable must not freeze the whole zone.
+    let detail = "the beginning of the paths is required, such as deploy/, or * for all paths";
+    let prefix = prefix.filter(|text| !text.is_empty());
+    let prefix = prefix.ok_or_else(|| Problem::missing_field("prefix", detail))?;
+    Key::for_path_prefix(prefix.strip_suffix('*').unwrap_or(&prefix))
+        .map_err(|error| Problem::bad_value("prefix", error.to_string()))
+}
+
+pub(crate) async fn edit_labels(context: Context, fields: Box<EditParams>) -> HandlerResult {
+    let edit = TagEdit::labels(context.lock_key(), fields.set.unwrap_or_default());
+    submit_edit(&context, edit, fields.removed_names).await
+}
+
+pub(crate) async fn edit_taints(context: Context, fields: Box<EditParams>) -> HandlerResult {
+    // The answer would report success, and deployments would go on.
+    let looks_like_prefix = context
+        .lock_key()
+        .path()
+        .is_some_and(|it| it.ends_with('*'));
+    let detail = "for a prefix, use /v1/locks:taint?prefix=…; for one lock whose name ends with *, use :write";
+    reject_field_if(looks_like_prefix, "lock", detail)?;
+    let edit = TagEdit::taints(context.lock_key(), fields.set.unwrap_or_default());
+    submit_edit(&context, edit, fields.removed_names).await
+}
+
+pub(crate) async fn edit_prefix_taints(
+    context: Context,
+    fields: Box<EditPrefixParams>,
+) -> HandlerResult {
+    let edit = TagEdit::taints(prefix_key(fields.prefix)?, fields.set.unwrap_or_default());
+    submit_edit(&context, edit, fields.removed_names).await
+}
+
+async fn submit_edit(
+    context: &Context,
+    edit: TagEdit,
+    removed: Option<Vec<String>>,
+) -> HandlerResult {
+    let key = edit.key().clone();
+    let edit = edit.removing(&removed.unwrap_or_default());
+    let edit = edit.map_err(|error| Problem::bad_value("remove", error.to_string()))?;
+    let client = context.idempotency_identity()?;
+    let decided = context
+        .submit_change(client, ClientRequest::edit_tags(edit))
+        .await?;
+    respond!(decided, Answer::TagsEdited { version, old, new } => EditedBody::of(&key, version, &old, &new))
 }

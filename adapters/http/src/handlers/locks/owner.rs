@@ -54,7 +54,7 @@ pub(super) fn nothing_to_renew(context: &Context, slot: Slot) -> HandlerResult {
 }
 
 /// The answer to a release by an owner that does not hold the lock. It succeeds, so that a machine can
-/// release at each start. But the name may be misspelled, so it warns of another holder.
+/// release at each start. But the name may be misspelled, so it warns.
 pub(super) async fn nothing_to_release(context: &Context, slot: Slot) -> HandlerResult {
     if context.is_dry_run() {
         return Ok(dry_run_response(DryRun::Do { ends: Vec::new() }, &[], slot));
@@ -66,9 +66,15 @@ pub(super) async fn nothing_to_release(context: &Context, slot: Slot) -> Handler
         reply => return Err(reply_to_problem(reply)),
     };
     let body = ReleasedBody::of(&key, Fence::default(), true, 0);
-    let warnings = Vec::from_iter(holder.as_ref().map(other_holder_warning));
+    let warnings = vec![
+        holder
+            .as_ref()
+            .map_or_else(|| NO_HOLDER_WARNING.to_owned(), other_holder_warning),
+    ];
     Ok(json_ok_at_slot(slot, &body.with_warnings(warnings)))
 }
+
+const NO_HOLDER_WARNING: &str = "nothing was released: no client holds a lock with this name";
 
 fn other_holder_warning(view: &HolderView) -> String {
     let holder = utf8_lossy(&view.holder);

@@ -36,6 +36,8 @@ documents! {
         #[serde(flatten)]
         mode: ModeBody = ModeBody::from_mode(held.mode),
         remaining_ms: Option<u64> = held.remaining_ms,
+        /// An operator has revoked the grant, and it ends after this time. Begin no further work.
+        revoked_ms?: Option<u64> = held.revoked_ms,
     }
 }
 

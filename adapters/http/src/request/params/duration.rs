@@ -4,7 +4,7 @@
 use super::field_spec::FieldSpec;
 use crate::request::field_reader::RawField;
 use crate::response::problem::Problem;
-use tenure_core::base::limits::{TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX};
+use tenure_core::base::limits::{LEASE_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX};
 use tenure_core::base::value_parsers::{
     ParsedDuration, is_max_wait_keyword, is_unbounded_keyword, normalize_keyword, parse_integer,
 };
@@ -76,7 +76,7 @@ pub(super) fn parse_ask_again(text: &str) -> Result<ParsedDuration, String> {
 
 pub(super) fn parse_ttl(text: &str) -> Result<TtlParam, String> {
     match ParsedDuration::parse(text) {
-        Ok(ttl) => check_range(ttl, TTL_MS_MIN, TTL_MS_MAX).map(TtlParam::For),
+        Ok(ttl) => check_range(ttl, TTL_MS_MIN, LEASE_MS_MAX).map(TtlParam::For),
         Err(_) if is_unbounded_keyword(text) => Ok(TtlParam::Static),
         Err(_) if normalize_keyword(text) == "connection" => Ok(TtlParam::Connected),
         Err(error) => Err(format!(r#"{error}; or "none", or "connection""#)),

@@ -22,11 +22,11 @@ use jiff::tz::TimeZone;
 use std::num::NonZeroU32;
 use tenure_core::base::ids::{Fence, ItemId, NodeId, RequestSeq, TicketId, Version};
 use tenure_core::base::limits::{
-    ADDRESS_BYTES_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX,
-    LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX, MOVE_PAUSE_MS_MAX,
-    NAME_BYTES_MAX, OWNER_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
-    RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX, TTL_MS_MAX,
-    VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
+    ADDRESS_BYTES_MAX, CLAIM_KEYS_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX,
+    ITEM_DELAY_MS_MAX, LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX,
+    MOVE_PAUSE_MS_MAX, NAME_BYTES_MAX, OWNER_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX,
+    PRIORITY_MAX, RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX,
+    TTL_MS_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{
@@ -177,7 +177,7 @@ fields! {
     owner: String = Custom(parsers::parse_owner), Text(OWNER_BYTES_MAX), "ann",
         "A name for the grant. For the same user it replaces the token in a renewal, a release and a check. A claim for a lock that its owner holds is refused.";
     ttl: TtlParam = Checked(duration::parse_ttl), Ttl, "60s",
-        "The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer.";
+        "The time until the lock ends without a renewal: 500 ms to 30 days, for a session to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer.";
     expires: ParsedDuration = Checked(duration::parse_bounded_duration::<FIXED_MS_MAX>), Duration, "7d",
         "Instead of a `ttl`: the lock ends after this time, and needs no renewal.";
     wait: ParsedDuration = Checked(duration::parse_wait), Duration, "20ms", "How long to wait. Default: not at all.";
@@ -226,6 +226,8 @@ fields! {
         "Reasons not to take the lock: only claims that tolerate them get it.";
     fence: Fence = Parsed(|text| parse_integer(text).map(Fence::new), "expected the `fence` of a grant"),
         Number(0, u64::MAX), "17", "The `fence` of the grant.";
+    set: Tags = Custom(parsers::parse_tags), Text(TAGS_BYTES_MAX), r#"{slot="left"}"#,
+        "The pairs to add. Each replaces the one with its name.";
     remove: bool = FLAG, Flag, "true", "Remove the gate.";
     to: TicketId = Parsed(|text| parse_integer(text).map(TicketId::new), "expected the `ticket` of a waiting claim"),
         Digits, "77", "The `ticket` of the next holder, or the number of the next leader.";
@@ -346,6 +348,10 @@ variants! {
 }
 
 namesakes! {
+    lock_count as count: u8 = Custom(parsers::parse_count), Number(1, CLAIM_KEYS_MAX as u64), "1",
+        "With `any`: take this many of the locks at once, as one grant. Default: 1.";
+    removed_names as remove: Vec<String> = Custom(parsers::parse_names), TextOr(r#"{"type": "array", "items": {"type": "string"}}"#), "loaner",
+        "The names of the pairs to remove, separated by commas. In JSON also a list.";
     row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
     zone_group as group: String = WORD, Text(ZONE_NAME_BYTES_MAX), "perth", "The group of servers in which the zone is created. Not with other fields.";

@@ -244,6 +244,27 @@ pub(super) fn parse_tags(field: &FieldSpec, value: RawField<'_>) -> Result<Tags,
     tags.map_err(|error| Problem::bad_value(field.name(), format!("{error}. Example: team=db")))
 }
 
+/// Names of pairs. `name=value` would remove nothing, so only a JSON list may have such a name.
+pub(super) fn parse_names(field: &FieldSpec, value: RawField<'_>) -> Result<Vec<String>, Problem> {
+    let bad = || {
+        Problem::bad_value(
+            field.name(),
+            "expected names without values, such as broken,loaner",
+        )
+    };
+    if let Some(json) = value.as_array_or_object() {
+        return serde_json::from_str(json.get()).map_err(|_| bad());
+    }
+    let text = value.require_text(field.name())?;
+    let names = text
+        .split(',')
+        .map(trim_pasted_value)
+        .filter(|it| !it.is_empty());
+    (!text.contains('='))
+        .then(|| names.map(String::from).collect())
+        .ok_or_else(bad)
+}
+
 pub(super) fn parse_selector(field: &FieldSpec, value: RawField<'_>) -> Result<Selector, Problem> {
     let selector = Selector::parse(&pairs_as_text(field, value)?);
     selector.map_err(|error| Problem::bad_value(field.name(), error.to_string()))

@@ -301,7 +301,8 @@ impl Machine {
         let others = callers.map_or(&[][..], |callers| &callers.other_locks);
         let is_chosen = ticket.options().is_some_and(|options| !options.any);
         ensure(
-            others.is_empty() || is_chosen && self.queues.entries_of(ticket).count() == 1,
+            others.is_empty()
+                || is_chosen && self.queues.entries_of(ticket).count() == ticket.wanted_count(),
             "a claim that was offered one of several locks waits for that one",
         )?;
         let is_other = |key| others.iter().any(|part| part.key.as_bytes() == key);

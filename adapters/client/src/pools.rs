@@ -1,0 +1,88 @@
+//! Pools of locks, and their labels and taints.
+
+use crate::client_handle::Client;
+use crate::error::Error;
+use crate::lock_request::LockRequest;
+use crate::queries::{Seen, seen};
+use tenure_core::base::ids::Version;
+use tenure_core::client::{ClientCall, Failed};
+use tenure_core::node::input::{ClientRequest, Query};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::fitting_keys;
+use tenure_core::protocol::tag_edit::TagEdit;
+use tenure_core::protocol::tags::Tags;
+use tenure_core::query::{PoolSearch, Selector};
+use tenure_core::wire::client::{Rejection, ServerMessage};
+use tenure_core::wire::codes;
+
+/// The result of a [`TagEdit`].
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct EditedTags {
+    /// The version of the lock's data.
+    pub version: Version,
+    /// All labels or taints before the change.
+    pub old: Tags,
+    /// All of them after it.
+    pub new: Tags,
+}
+
+impl Client {
+    /// A request for any free lock with these labels, or for [several](LockRequest::count). It fails with
+    /// `codes::NOT_FOUND` if too few locks have them.
+    pub fn lock_from_pool(&self, labels: Selector) -> LockRequest {
+        self.lock("").with_pool(labels)
+    }
+
+    /// The locks that a claim for `count` of a pool names.
+    pub(crate) async fn find_pool_locks(
+        &self,
+        labels: Selector,
+        tolerates: Tags,
+        count: u8,
+    ) -> Result<Vec<Key>, Error> {
+        let search = PoolSearch {
+            labels: Some(labels.clone()),
+            tolerates,
+            prefers_first: true,
+            seed: getrandom::u64().map_err(Error::Random)?,
+            ..PoolSearch::default()
+        };
+        let seen = seen!(
+            self,
+            ClientRequest::Read(Query::Pool(Box::new(search))),
+            Locks
+        )?;
+        let keys = fitting_keys(seen.value.locks.into_iter().map(|it| it.key));
+        let text = match keys.len() {
+            0 => format!("no lock that you may read has the labels {labels}"),
+            found if found < count.into() => {
+                format!("the pool {labels} has only {found} of {count} locks")
+            }
+            _ => return Ok(keys),
+        };
+        Err(Error::Failed(Failed::Rejected(Rejection {
+            code: codes::NOT_FOUND.number,
+            retryable: false,
+            outcome: codes::Outcome::NotApplied,
+            hard: false,
+            text,
+            by: Vec::new(),
+            slot: Some(seen.slot),
+        })))
+    }
+
+    /// Sets and removes labels or taints by name, and leaves the others.
+    ///
+    /// # Errors
+    ///
+    /// The lock would have too many (`codes::QUOTA`), a server is older than version 0.4, or no server
+    /// answered.
+    pub async fn edit_tags(&self, edit: TagEdit) -> Result<EditedTags, Error> {
+        match self.submit_change(ClientRequest::edit_tags(edit)).await? {
+            Answer::TagsEdited { version, old, new } => Ok(EditedTags { version, old, new }),
+            _ => Err(Error::Confused),
+        }
+    }
+}

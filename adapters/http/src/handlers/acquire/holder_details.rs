@@ -1,0 +1,41 @@
+//! Looks up what the log's answers do not tell about a holder. If that fails, the answer goes without it.
+
+use crate::context::Context;
+use crate::response::problem::Problem;
+use tenure_core::base::ids::Fence;
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Reply;
+use tenure_core::query::LockView;
+
+async fn find_holder(context: &Context, fence: Fence, is_stale: bool) -> Option<LockView> {
+    let query = Query::Holder { fence }.into_request(is_stale);
+    match context.for_internal_query().query_node(query).await.ok()? {
+        Reply::Locks { mut page, .. } => page.locks.pop(),
+        _ => None,
+    }
+}
+
+/// Adds the user, the owner and the time left to each holder of a refusal, and its locks if the claim has
+/// several. This server has applied the refusal, so it need not ask the leader.
+pub(crate) async fn describe_holders(
+    context: &Context,
+    mut problem: Problem,
+    names_locks: bool,
+) -> Problem {
+    for holder in problem.holders_mut() {
+        if let Some(view) = find_holder(context, holder.fence(), true).await {
+            holder.add_details(view, names_locks);
+        }
+    }
+    problem
+}
+
+/// The warning for a release whose minimum time outlasts the lease.
+pub(crate) async fn min_hold_warning(
+    context: &Context,
+    fence: Fence,
+    at_least_ms: u64,
+) -> Option<String> {
+    let view = find_holder(context, fence, false).await?;
+    view.holders.first()?.min_hold_warning(at_least_ms)
+}

@@ -1,0 +1,52 @@
+//! A holder, as a refusal shows it.
+
+use crate::response::json_document::{BlockerBody, documents, utf8_lossy};
+use std::borrow::Cow;
+use tenure_core::base::ids::Fence;
+use tenure_core::protocol::answer::Blocker;
+use tenure_core::query::{HolderView, LockView};
+
+#[derive(Debug)]
+pub(crate) struct BlockingHolder {
+    blocker: Blocker,
+    details: Option<HolderView>,
+    locks: Vec<String>,
+}
+
+impl BlockingHolder {
+    pub(super) const fn new(blocker: Blocker) -> Self {
+        Self {
+            blocker,
+            details: None,
+            locks: Vec::new(),
+        }
+    }
+
+    pub(crate) const fn fence(&self) -> Fence {
+        self.blocker.fence
+    }
+
+    /// `view` is the answer to `Query::Holder`.
+    pub(crate) fn add_details(&mut self, mut view: LockView, names_locks: bool) {
+        self.details = view.holders.pop();
+        if let Some(details) = self.details.as_ref().filter(|_| names_locks) {
+            let keys = std::iter::once(&view.key).chain(&details.others);
+            self.locks = keys.map(ToString::to_string).collect();
+        }
+    }
+}
+
+documents! {
+    struct BlockingHolderBody<'a> of(it: &'a BlockingHolder) {
+        #[serde(flatten)]
+        blocker: BlockerBody<'a> = BlockerBody::of(&it.blocker),
+        /// The user who claimed the lock, if the client had an API key.
+        user?: Cow<'a, str> = utf8_lossy(it.details.as_ref().map_or(&[], |it| &it.user)),
+        /// The owner that its claim named.
+        owner?: Cow<'a, str> = utf8_lossy(it.details.as_ref().map_or(&[], |it| &it.owner)),
+        /// The time until the grant expires, unless it is renewed.
+        remaining_ms?: Option<u64> = it.details.as_ref().and_then(|it| it.remaining_ms),
+        /// Its locks, if the refused claim has several.
+        locks?: Vec<String> = it.locks.clone(),
+    }
+}

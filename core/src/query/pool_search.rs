@@ -1,0 +1,278 @@
+//! Chooses the locks of a pool that a claim names, since a claim has room for only 64.
+//!
+//! Free locks come first, then taken and tainted ones, which may become free while the claim waits.
+//! The search ends when it has enough free ones, so its cost grows with the taken locks that it passes,
+//! and not with the pool. It begins at a random lock, or simultaneous claims would all name the same.
+
+use super::lock_view::bare_lock_view;
+use super::{
+    LockView, MetadataView, Page, QueryProgress, QueryReader, Selector,
+    matches_prefix_and_selector, selector_term_count,
+};
+use crate::base::hash::hash64_seeded;
+use crate::base::ids::{Fence, Version};
+use crate::base::limits::CLAIM_KEYS_MAX;
+use crate::config::PermittedLocks;
+use crate::machine::{ReadBudget, StoredLock};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::fitting_keys;
+use crate::protocol::tags::Tags;
+use alloc::borrow::ToOwned as _;
+use alloc::collections::BTreeSet;
+use alloc::vec::Vec;
+use bytes::Bytes;
+use core::ops::Bound::{Excluded, Included};
+use core::task::{Poll, ready};
+
+/// How many random records are tried as the start. If none is of the pool, the search starts at its
+/// first lock.
+const SAMPLES_MAX: u32 = 256;
+
+/// A search for the locks of a pool. Each row of its answer has only a key, and the taints that keep the
+/// claim out, if any.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+pub struct PoolSearch {
+    /// The canonical bytes with which the keys begin.
+    pub prefix: Bytes,
+    /// A condition on the keys.
+    pub selector: Option<Selector>,
+    /// A condition on the labels.
+    pub labels: Option<Selector>,
+    /// The taints that the claim tolerates.
+    pub tolerates: Tags,
+    /// Whether the claim takes the first free lock by name. Half of the answer is then for those.
+    pub prefers_first: bool,
+    /// A random number.
+    pub seed: u64,
+}
+
+/// How much a lock is worth to the claim, the best first.
+#[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
+enum Rank {
+    FirstFree,
+    Free,
+    Taken,
+    Tainted,
+    /// Named only if there is no other, so that the refusal tells which permission is missing.
+    Forbidden,
+}
+
+#[derive(Debug, Eq, Ord, PartialEq, PartialOrd)]
+struct Candidate {
+    rank: Rank,
+    /// Orders the locks of one rank.
+    order: u64,
+    key: Key,
+}
+
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+enum Stage {
+    /// From the first lock on, for `prefers_first`.
+    #[default]
+    Head,
+    ChooseStart,
+    AfterStart,
+    /// From the end of the head up to the start.
+    BeforeStart,
+}
+
+/// How far the search of a pool has come.
+#[derive(Debug, Default)]
+pub(super) struct PoolScan {
+    stage: Stage,
+    /// The last key that the stage has visited.
+    visited: Option<Vec<u8>>,
+    head_end: Option<Vec<u8>>,
+    start: Option<Vec<u8>>,
+    sample_count: u32,
+    free_count: usize,
+    best: BTreeSet<Candidate>,
+}
+
+struct PoolReader<'a> {
+    reader: QueryReader<'a>,
+    search: &'a PoolSearch,
+    lockable: &'a PermittedLocks<'a>,
+}
+
+impl QueryReader<'_> {
+    /// Continues the search of a pool, for a user who may take the locks of `lockable`.
+    pub(crate) fn poll_pool(
+        self,
+        search: &PoolSearch,
+        lockable: &PermittedLocks<'_>,
+        progress: &mut QueryProgress,
+        budget: &mut ReadBudget,
+    ) -> Poll<Page> {
+        let pool = PoolReader {
+            reader: self,
+            search,
+            lockable,
+        };
+        let scan = &mut progress.pool;
+        if scan.stage == Stage::Head {
+            let wanted = usize::from(search.prefers_first) * CLAIM_KEYS_MAX / 2;
+            ready!(pool.collect_until_free(scan, wanted, budget));
+            scan.head_end.clone_from(&scan.visited);
+            scan.stage = Stage::ChooseStart;
+        }
+        if scan.stage == Stage::ChooseStart {
+            scan.start = ready!(pool.choose_start(scan, budget)).max(scan.head_end.clone());
+            scan.visited.clone_from(&scan.start);
+            scan.stage = Stage::AfterStart;
+        }
+        if scan.stage == Stage::AfterStart {
+            ready!(pool.collect_until_free(scan, CLAIM_KEYS_MAX, budget));
+            scan.visited = scan.head_end.take();
+            scan.stage = Stage::BeforeStart;
+        }
+        ready!(pool.collect_until_free(scan, CLAIM_KEYS_MAX, budget));
+        Poll::Ready(pool.build_page(&scan.best, budget))
+    }
+}
+
+impl PoolReader<'_> {
+    fn choose_start(&self, scan: &mut PoolScan, budget: &mut ReadBudget) -> Poll<Option<Vec<u8>>> {
+        while scan.sample_count < SAMPLES_MAX {
+            scan.sample_count += 1;
+            budget.charge_record();
+            let random = hash64_seeded(self.search.seed, &scan.sample_count.to_le_bytes());
+            let sample = self
+                .reader
+                .machine
+                .sample_stored_lock(self.reader.zone, random);
+            // After a long run of taken locks, most searches would find the same free ones.
+            if let Some(lock) =
+                sample.filter(|it| it.is_idle() && self.rank(it, budget) == Some(Rank::Free))
+            {
+                return Poll::Ready(Some(lock.key().to_vec()));
+            }
+            ready!(budget.yield_if_exhausted());
+        }
+        Poll::Ready(None)
+    }
+
+    /// Visits the locks of a stage, until the search has this many free ones.
+    fn collect_until_free(
+        &self,
+        scan: &mut PoolScan,
+        wanted: usize,
+        budget: &mut ReadBudget,
+    ) -> Poll<()> {
+        let prefix: &[u8] = &self.search.prefix;
+        let from = scan.visited.as_deref().map_or(Included(prefix), Excluded);
+        let needs_data = self
+            .search
+            .labels
+            .as_ref()
+            .is_some_and(|it| !it.matches(&[]));
+        for lock in self
+            .reader
+            .machine
+            .stored_locks_from(self.reader.zone, from, needs_data)
+        {
+            let has_wrapped =
+                scan.stage == Stage::BeforeStart && Some(lock.key()) > scan.start.as_deref();
+            if scan.free_count >= wanted || has_wrapped || !lock.key().starts_with(prefix) {
+                break;
+            }
+            budget.charge_record();
+            let rank = self.rank(&lock, budget);
+            if rank != Some(Rank::Free) {
+                budget.charge_skipped_record();
+            }
+            if let Some(rank) = rank {
+                scan.add(rank, lock.key(), self.search.seed);
+            }
+            lock.key().clone_into(scan.visited.get_or_insert_default());
+            ready!(budget.yield_if_exhausted());
+        }
+        Poll::Ready(())
+    }
+
+    /// `None` if the lock is not of the pool.
+    fn rank(&self, lock: &StoredLock<'_>, budget: &mut ReadBudget) -> Option<Rank> {
+        let key = lock.key();
+        let selector = self.search.selector.as_ref();
+        let labels = self.search.labels.as_ref();
+        budget.charge_byte_scans(
+            key,
+            selector_term_count(selector) + self.lockable.pattern_count(),
+        );
+        budget.charge_byte_scans(lock.labels(), selector_term_count(labels));
+        budget.charge_byte_scans(lock.taints(), self.search.tolerates.as_bytes().len() / 4);
+        let is_of_pool = self.reader.is_lock_visible(key, budget)
+            && key.starts_with(&self.search.prefix)
+            && matches_prefix_and_selector(key, &self.search.prefix, selector)
+            && labels.is_none_or(|labels| labels.matches(lock.labels()))
+            && lock.has_claims_or_metadata();
+        is_of_pool.then(|| {
+            if !self.lockable.contains(key) {
+                Rank::Forbidden
+            } else if self.untolerated_taints(key).is_some() {
+                Rank::Tainted
+            } else if lock.is_idle() {
+                Rank::Free
+            } else {
+                Rank::Taken
+            }
+        })
+    }
+
+    fn untolerated_taints(&self, key: &[u8]) -> Option<Tags> {
+        let machine = self.reader.machine;
+        machine.untolerated_taints(self.reader.zone, key, &self.search.tolerates)
+    }
+
+    fn build_page(&self, best: &BTreeSet<Candidate>, budget: &mut ReadBudget) -> Page {
+        let is_forbidden = |it: &Candidate| it.rank == Rank::Forbidden;
+        let has_no_other = best.first().is_some_and(is_forbidden);
+        let named = best.iter().filter(|it| has_no_other || !is_forbidden(it));
+        let rows = fitting_keys(named.map(|it| it.key.clone()))
+            .into_iter()
+            .map(|key| {
+                budget.charge_row(key.as_bytes().len());
+                let card = self
+                    .untolerated_taints(key.as_bytes())
+                    .map(|taints| MetadataView {
+                        version: Version::default(),
+                        value: Bytes::new(),
+                        fence: Fence::default(),
+                        gate: Fence::default(),
+                        labels: Tags::NONE,
+                        taints,
+                    });
+                LockView {
+                    card,
+                    ..bare_lock_view(key)
+                }
+            });
+        Page {
+            locks: rows.collect(),
+            more: false,
+        }
+    }
+}
+
+impl PoolScan {
+    fn add(&mut self, mut rank: Rank, key: &[u8], seed: u64) {
+        let mut order = hash64_seeded(seed, key);
+        self.free_count += usize::from(rank == Rank::Free);
+        if rank == Rank::Free && self.stage == Stage::Head {
+            rank = Rank::FirstFree;
+            order = 0;
+        }
+        if self.best.len() == CLAIM_KEYS_MAX {
+            if self
+                .best
+                .last()
+                .is_some_and(|worst| (worst.rank, worst.order) < (rank, order))
+            {
+                return;
+            }
+            self.best.pop_last();
+        }
+        let key = Key::copied(key);
+        self.best.insert(Candidate { rank, order, key });
+    }
+}
