@@ -151,6 +151,9 @@ class Client:
     def lock(self, name: str, ttl_ms: int = LONG, wait_ms: int = 0, **fields: object) -> Call:
         return self.send("lock", name=name, ttl_ms=ttl_ms, wait_ms=wait_ms, **fields)
 
+    def pool(self, labels: str, count: int, ttl_ms: int = LONG, wait_ms: int = 0) -> Call:
+        return self.send("lock", labels=labels, count=count, ttl_ms=ttl_ms, wait_ms=wait_ms)
+
     def limits(self, pairs: str, wait_ms: int = 0, **fields: object) -> Call:
         return self.send("lock", limits=pairs, ttl_ms=LONG, wait_ms=wait_ms, **fields)
 

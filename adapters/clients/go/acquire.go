@@ -37,6 +37,25 @@ func (c *Client) LockAny(ctx context.Context, names []string, options ...Option)
 	return c.lockNames(ctx, names, append([]Option{field("any", "first")}, options...))
 }
 
+// LockFromPool takes count of the locks whose labels match a condition, such as
+// `kind="android"`, as one grant. [Lock.Names] tells which.
+func (c *Client) LockFromPool(ctx context.Context, labels string, count int, options ...Option) (*Lock, error) {
+	search := []Option{field("any", "first"), field("labels", labels)}
+	if count != 1 { // servers before version 0.4 refuse the field
+		search = append(search, field("count", count))
+	}
+	return c.lockUnnamed(ctx, append(search, options...))
+}
+
+func (c *Client) lockUnnamed(ctx context.Context, options []Option) (*Lock, error) {
+	t, err := newTerms(options)
+	if err != nil {
+		return nil, err
+	}
+	lock, _, err := c.acquire(ctx, "/locks", t)
+	return lock, err
+}
+
 func (c *Client) lockNames(ctx context.Context, names []string, options []Option) (*Lock, error) {
 	if err := checkNames(names...); err != nil {
 		return nil, err

@@ -16,8 +16,9 @@ type grant struct {
 	Lock      string
 	Token     string
 	Fence     uint64
-	TTL       int64  `json:"ttl_ms"` // 0 for a static lock
-	Remaining *int64 `json:"remaining_ms"`
+	TTL       int64                   `json:"ttl_ms"` // 0 for a static lock
+	Remaining *int64                  `json:"remaining_ms"`
+	All       []struct{ Lock string } // of a grant for several locks
 	Item      *grantedItem
 }
 

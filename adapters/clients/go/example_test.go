@@ -68,6 +68,22 @@ func ExampleClient_LockAny() {
 	// Output: gpu/0
 }
 
+func ExampleClient_LockFromPool() {
+	for _, name := range []string{"phone/1", "phone/2"} {
+		labels := map[string]any{"set": "kind=android"}
+		if err := c.Request(ctx, "POST", "/v1/locks/"+name+":label", labels, nil); err != nil {
+			log.Fatal(err)
+		}
+	}
+	lock, err := c.LockFromPool(ctx, "kind=android", 2)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lock.Release(ctx)
+	fmt.Println(lock.Names())
+	// Output: [phone/1 phone/2]
+}
+
 func ExampleClient_WithLock() {
 	err := c.WithLock(ctx, "report", func(ctx context.Context, lock *tenure.Lock) error {
 		<-ctx.Done() // work that takes longer than the ttl

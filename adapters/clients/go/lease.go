@@ -22,6 +22,7 @@ const maxMargin = 4 * time.Second
 type lease struct {
 	client       *Client
 	name, token  string
+	names        []string
 	fence        uint64
 	isStatic     bool
 	mayHaveDelay bool // a lock delay
@@ -43,6 +44,12 @@ type lease struct {
 
 func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Duration) *lease {
 	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever}
+	for _, part := range g.All {
+		l.names = append(l.names, part.Lock)
+	}
+	if l.names == nil {
+		l.names = []string{g.Lock}
+	}
 	l.isStatic, l.mayHaveDelay = t.isStatic, t.hasLockDelay()
 	l.atLeast, l.received = t.atLeast, c.now()
 	if !t.isStatic {

@@ -15,12 +15,7 @@ const Unlimited = math.MaxInt
 // Admit waits for permits of all limits that apply to a job with these pairs.
 // It holds them like a lock. To take a lock as well, use the option [Limits].
 func (c *Client) Admit(ctx context.Context, pairs Pairs, options ...Option) (*Lock, error) {
-	t, err := newTerms(append([]Option{Limits(pairs)}, options...))
-	if err != nil {
-		return nil, err
-	}
-	lock, _, err := c.acquire(ctx, "/locks", t)
-	return lock, err
+	return c.lockUnnamed(ctx, append([]Option{Limits(pairs)}, options...))
 }
 
 // SetLimit adds a limit, or changes its maximum. The group names the pairs that

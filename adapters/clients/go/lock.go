@@ -1,6 +1,9 @@
 package tenure
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 // A Lock is held by this program. It is safe for concurrent use.
 //
@@ -16,6 +19,9 @@ type Lock struct {
 // Name returns the name of the lock. Of several locks it is the one that sorts
 // first, or after [Client.LockAny] the one that was granted.
 func (l *Lock) Name() string { return l.lease.name }
+
+// Names returns the names of all its locks. [Client.Adopt] learns only one.
+func (l *Lock) Names() []string { return slices.Clone(l.lease.names) }
 
 // Fence returns the fencing token, which is greater than all earlier ones.
 // Send it with each write, so that your storage can refuse a former holder.

@@ -689,3 +689,13 @@ func TestTheGrantPublishesTheLeadersValue(t *testing.T) {
 		Expect(t, lead.Resign(ctx), nil)
 	}
 }
+
+func TestAContextKnowsTheLocksOfAPool(t *testing.T) {
+	for _, name := range []string{"tablet/1", "tablet/2"} {
+		Expect(t, c.Request(ctx, "POST", "/v1/locks/"+name+":label", map[string]any{"set": "kind=tablet"}, nil), nil)
+	}
+	lock := Must(c.LockFromPool(ctx, tenure.Pairs{"kind": "tablet"}.String(), 2, tenure.NoRenew()))
+	defer lock.Release(ctx)
+	_, err := c.Lock(lock.Context(), "tablet/2")
+	Expect(t, err, tenure.ErrDeadlock)
+}

@@ -60,6 +60,11 @@ func (l *lease) mark(ctx context.Context, t *terms) context.Context {
 			ctx = context.WithValue(ctx, heldKey{l.client, name}, held{l, t.shareOf(name)})
 		}
 	}
+	if t.fields["labels"] != nil && t.fields["mode"] == nil { // only the grant names the locks of a pool
+		for _, name := range l.names {
+			ctx = context.WithValue(ctx, heldKey{l.client, name}, held{l, t.shareOf(name)})
+		}
+	}
 	if len(slices.Compact(slices.Sorted(maps.Values(t.modes)))) == 1 { // a server has its own spelling
 		anyName := slices.Collect(maps.Keys(t.modes))[0]
 		ctx = context.WithValue(ctx, heldKey{l.client, l.name}, held{l, t.shareOf(anyName)})

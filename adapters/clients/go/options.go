@@ -44,6 +44,9 @@ func newTerms(options []Option, names ...string) (*terms, error) {
 	if t.atLeast > 0 && t.isStatic {
 		return nil, errors.New("tenure: a static lock cannot have a minimum time: leave out Static or AtLeast")
 	}
+	if t.atLeast > 24*time.Hour { // a server would grant the ttl, and refuse the release
+		return nil, &Error{Code: "bad-value", Status: 400, Detail: "the minimum time must be at most 24 hours"}
+	}
 	t.ttl = max(t.ttl, t.atLeast)
 	for _, own := range []string{"ttl", "ttl_ms", "wait", "wait_ms", "async"} {
 		if _, ok := t.fields[own]; ok {
@@ -79,7 +82,7 @@ func field(name string, value any) Option {
 }
 
 // TTL sets how long a lock lasts after its last renewal, and so how long a
-// crashed holder blocks others: from 500 ms to 24 hours. Default: 30 seconds.
+// crashed holder blocks others: from 500 ms to 30 days. Default: 30 seconds.
 func TTL(d time.Duration) Option {
 	return func(t *terms) { t.ttl, t.isStatic = d, false }
 }

@@ -1,12 +1,15 @@
 """The options of a claim."""
 
+import os
 import time
 
 from api import until
 from scene import LONG, Refused, Scene, refused, safe
 
-from .rules import case, http_only, timed
+from .rules import case, http_only, needs, timed
 
+# The last release whose pools have no count.
+WITHOUT_COUNTS = "f185e645"
 # How a server shows each mode.
 MODES = {"nl": "nl", "cr": "cr", "cw": "cw", "pr": "shared", "pw": "pw", "ex": "exclusive"}
 
@@ -69,6 +72,43 @@ async def a_claim_for_any_lock_learns_and_renews_the_one_that_it_got(s: Scene) -
     assert (await waiting).ok["lock"] == names[1]
     await waiting.then("release")
     assert (await s.view(names[1]))["state"] == "free"
+
+
+@timed
+async def a_claim_for_two_of_a_pool_waits_and_renews_and_releases_both(s: Scene) -> None:
+    s.avoid_kills()
+    names = [s.name, f"{s.name}/b", f"{s.name}/c"]
+    labels = f'pool="{s.name}"'
+    for name in names:
+        await s.cluster.ask(f"POST /v1/locks/{name}:label", set=labels)
+    client = await s.client()
+    await refused(client.pool(labels, 4), "not-found")
+    other = await s.client()
+    await other.lock(names[1])
+    single = await other.pool(labels, 1)
+    assert single.ok["names"] == names[:1]
+    await refused(client.pool(labels, 2), "held")
+    pair = client.pool(labels, 2, s.short, LONG)
+    # By then an HTTP client has repeated its claim, and with it the search.
+    await s.sees(lambda view: any(it["waiting_ms"] > 2500 for it in view["waiters"]))
+    assert not pair.is_answered and not (await s.view(names[2]))["holders"]
+    await single.then("release")
+    assert (await pair).ok["names"] == [names[0], names[2]]
+    for name in pair.ok["names"]:
+        await s.outlasts(pair, s.short, name)
+    await pair.then("release")
+    assert [(await s.view(name))["state"] for name in names] == ["free", "held", "free"]
+
+
+@needs("releases")
+@case
+async def an_older_server_grants_one_lock_of_a_pool_and_refuses_two(s: Scene) -> None:
+    await s.own_cluster(program=f"{os.environ['TENURE_RELEASED']}/tenure-{WITHOUT_COUNTS}")
+    for name, kind in (("a", "tablet"), ("b", "phone"), ("c", "phone")):
+        await s.cluster.ask(f"POST /v1/locks/{name}:write", labels=f'kind="{kind}"')
+    client = await s.client()
+    await refused(client.pool('kind="phone"', 2))
+    assert (await client.pool('kind="phone"', 1)).ok["names"] == ["b"]
 
 
 @case

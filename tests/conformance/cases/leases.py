@@ -7,7 +7,9 @@ import time
 
 from scene import LONG, Refused, Scene, refused, safe
 
-from .rules import http_only, loss_of, stops_first, timed
+from .rules import case, http_only, loss_of, stops_first, timed
+
+DAY = 86_400_000
 
 
 @timed
@@ -186,3 +188,26 @@ async def the_release_of_a_lost_lock_does_not_wait_for_the_servers(s: Scene) -> 
     await loss_of(lock)
     with contextlib.suppress(Refused):
         await asyncio.wait_for(lock.then("release"), s.short / 1500)  # 1 s, and as much to spare
+
+
+@case
+async def a_lease_of_30_days_is_neither_lost_nor_renewed_at_once(s: Scene) -> None:
+    """Its milliseconds overflow a timer of 31 bits."""
+    s.avoid_kills()
+    client = await s.client()
+    for renew in (True, False):
+        lock = await client.lock(s.name, 30 * DAY, renew=renew)
+        await s.outlasts(lock, 1500)
+        [holder] = await s.holders()
+        # Both are rounded down. A renewal would raise their sum.
+        assert 30 * DAY - 1 <= holder["held_ms"] + holder["remaining_ms"] <= 30 * DAY, holder
+        await lock.then("release")
+        assert not await s.holders()
+    assert "Overflow" not in s.driver.program.errors
+
+
+@http_only
+@case
+async def a_minimum_time_that_no_release_could_name_takes_no_lock(s: Scene) -> None:
+    error = await refused((await s.client()).lock(s.name, at_least_ms=DAY + 1))
+    assert "24 hours" in error.detail and not await s.holders(), error

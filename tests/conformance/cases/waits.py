@@ -53,6 +53,24 @@ async def a_wait_ends_at_its_time(s: Scene) -> None:
     assert (await s.view())["waiting"] == 0
 
 
+@http_only
+@timed
+async def a_turn_that_is_announced_after_the_wait_gives_the_lock(s: Scene) -> None:
+    s.avoid_kills()
+    first = await (await s.client()).lock(s.name)
+    client = await s.client()
+    second = client.lock(s.name, wait_ms=2000)
+    # A request that has just arrived would get the lock at once.
+    await s.sees(
+        lambda view: second.is_answered or any(it["waiting_ms"] > 300 for it in view["waiters"])
+    )
+    client.network.silence(0, 1, 2)
+    await asyncio.gather(first.then("release"), asyncio.sleep(1.8))  # beyond the end of the wait
+    client.network.mend()
+    assert (await second).fence > first.fence
+    assert s.cluster.ca or b'"position":0' in b"".join(client.network.answered)
+
+
 @case
 async def a_wait_keeps_its_ticket_through_kills_and_cuts(s: Scene) -> None:
     first = await (await s.client()).lock(s.name)

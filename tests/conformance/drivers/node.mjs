@@ -11,9 +11,9 @@ import { Client, LockLost } from "tenure";
  * @typedef {Record<"op" | "name" | "queue" | "value" | "data" | "group" | "limits" | "fence", string>
  *     & Record<"token" | "owner", string>
  *     & Record<"id" | "client" | "handle" | "request" | "max", number>
- *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason", string>
+ *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason" | "labels", string>
  *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "timeout_ms" | "block_ms" | "at_least_ms", number>
- *         & Record<"permits" | "capacity" | "priority", number>
+ *         & Record<"permits" | "capacity" | "priority" | "count", number>
  *         & Record<"shared" | "renew" | "discovery", boolean>
  *         & Record<"urls" | "endpoints" | "names", string[]>
  *         & { mode: Mode, modes: Mode[], any: "first", fields: Record<string, unknown> }>} Request
@@ -73,8 +73,8 @@ async function claim({ id, ttl_ms, wait_ms, timeout_ms, renew, tolerates, fields
     const times = { ttl: ttl_ms, wait: wait_ms, timeout: timeout_ms };
     const lock = await take({ ...times, renew, tolerates, fields, signal: cancel.signal });
     handles.set(id, { lock, stop: work(id, lock) });
-    const { name, token, data, attempt } = lock;
-    return { lock: name, fence: String(lock.fence), token, item: lock.id, data, attempt };
+    const { name, names, token, data, attempt } = lock;
+    return { lock: name, names, fence: String(lock.fence), token, item: lock.id, data, attempt };
 }
 
 /**
@@ -100,6 +100,8 @@ const operations = {
         }
     },
     lock(request) {
+        const { labels, count } = request;
+        if (labels) return claim(request, (options) => clientOf(request).lockFromPool(labels, { ...options, count }));
         const { name, names = name, limits, shared, permits, capacity, priority, any, modes, mode = modes } = request;
         const own = { limits, shared, permits, capacity, priority, any, mode, owner: request.owner };
         return claim(request, (options) =>

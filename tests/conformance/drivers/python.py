@@ -75,6 +75,9 @@ def claim(ask: Json) -> Any:
         named["timeout"] = ask["timeout_ms"] / 1000
     if "at_least_ms" in ask:
         named["at_least"] = ask["at_least_ms"] / 1000
+    if "labels" in ask:
+        named["count"] = ask["count"]
+        return client.lock_from_pool(ask["labels"], ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
     name = ask.get("names", ask.get("name"))
     if name is None:
         return client.limits(named.pop("limits"), ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
@@ -141,6 +144,7 @@ class Work:
         self.ended: Future[BaseException | None] = Future()
         works[id] = self
         ok: Json = {"fence": str(lock.fence), "lock": lock.name, "token": lock.token}
+        ok["names"] = lock.names
         if isinstance(lock, tenure.Item | tenure.AsyncItem):
             ok |= {"item": lock.id, "data": lock.data.decode(), "attempt": lock.attempt}
         say({"id": id, "ok": ok})

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_client::{
     Client, Error, Failed, Fence, Group, Guard, ItemGuard, Key, Leader, Leadership, LockRequest,
-    Mode, Options, Tags, Verify, codes,
+    Mode, Options, Selector, Tags, Verify, codes,
 };
 use tenure_rt::sync::{mpsc, oneshot};
 use tenure_rt::{clock, lock, select, spawn, yield_now};
@@ -34,6 +34,8 @@ struct Request {
     name: String,
     names: Vec<String>,
     limits: Option<String>,
+    labels: Option<String>,
+    count: u8,
     ttl_ms: u64,
     wait_ms: u64,
     block_ms: u64,
@@ -77,6 +79,7 @@ impl Held {
         let grant = self.guard().grant();
         let mut fields =
             json!({ "fence": grant.fence.to_string(), "lock": grant.key().to_string() });
+        fields["names"] = grant.parts.iter().map(|it| it.key.to_string()).collect();
         if let Self::Item(taken) = self {
             let item = taken.item();
             fields["item"] = item.id.to_string().into();
@@ -182,6 +185,10 @@ fn connect(request: Request) -> Result<Client, Box<dyn std::error::Error>> {
 
 /// The request for the locks and limits, each in its mode.
 fn name_locks(client: &Client, request: &Request) -> Result<LockRequest, Error> {
+    if let Some(labels) = &request.labels {
+        let labels = Selector::parse(labels).map_err(|_| Error::Options("that is no selector"))?;
+        return Ok(client.lock_from_pool(labels).count(request.count));
+    }
     let permits = request.permits.unwrap_or(1);
     let mode_at = |index: usize| match (
         request.modes.get(index).or(request.mode.as_ref()),

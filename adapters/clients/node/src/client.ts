@@ -1,17 +1,17 @@
 import { type Wanted, coveringLock, refuseDeadlock } from "./blocks.js";
 import { type Verified, acquire, adopt, adoptExclusively } from "./claim.js";
-import { NotAcquired } from "./errors.js";
+import { NotAcquired, TenureError } from "./errors.js";
 import type { Lease } from "./lease.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import type { Mode } from "./modes.js";
 import { type Name, type Pairs, type Value, lockPath, nameText, pairsJson } from "./names.js";
 import type * as api from "./openapi.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
-import type { PushOptions, RequestOptions, TakeOptions } from "./options.js";
+import type { PoolOptions, PushOptions, RequestOptions, TakeOptions } from "./options.js";
 import { OwnedLock } from "./owned.js";
 import { type ClientOptions, settingsOf } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
-import { type Duration, millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { DAY_MS, type Duration, millis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { type Request, newKey } from "./net/request.js";
 import { Transport } from "./net/transport.js";
 import { Withdrawals } from "./withdrawals.js";
@@ -84,6 +84,14 @@ export class Client implements AsyncDisposable {
             ? this.#claim("locks", { ...common, all }, atLeast)
             : this.#claim(lockPath(names), { ...common, mode: all[0]!.mode, ...semaphore }, atLeast);
         return new Lock(await claim, wanted);
+    }
+
+    /** Takes one of the locks with these labels, or `count` of them. `names` tells which. */
+    async lockFromPool(labels: Pairs, { any = "first", count, ...options }: PoolOptions = {}): Promise<Lock> {
+        // Servers before version 0.4 refuse `count`.
+        const search = { any, labels: pairsJson(labels), count: count === 1 ? undefined : count };
+        const lease = await this.#claim("locks", { ...options, ...search });
+        return new Lock(lease, this.#wanted(modesOf(lease.grant.lock, options.mode), options));
     }
 
     /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
@@ -287,6 +295,8 @@ export class Client implements AsyncDisposable {
         const atLeast = millis("atLeast", minimum);
         const ttl = Math.max(ttlMillis(givenTtl), atLeast);
         if (atLeast > 0 && ttl === Infinity) throw new TypeError("atLeast needs a ttl, and both must be finite");
+        // The servers would grant the ttl, and refuse the release.
+        if (atLeast > DAY_MS) throw new TenureError("bad-value", "atLeast must be at most 24 hours");
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
         const claim = acquire(this.#transport, this.#withdrawals, {

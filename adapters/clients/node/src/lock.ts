@@ -43,6 +43,11 @@ export class Lock implements AsyncDisposable {
         return this.#lease.grant.lock;
     }
 
+    /** The names of all its locks. An adoption without `exclusive` learns only one. */
+    get names(): string[] {
+        return this.#lease.grant.all?.map(({ lock }) => lock) ?? [this.name];
+    }
+
     /** The number to send to your storage with each write. It is greater than all earlier ones. */
     get fence(): number {
         return this.#lease.grant.fence;

@@ -46,6 +46,12 @@ export interface LockOptions extends CampaignOptions, Pick<api.AcquireLocksReque
     atLeast?: Duration;
 }
 
+export interface PoolOptions extends CampaignOptions, Pick<LockOptions, "any" | "owner"> {
+    /** How many locks to take at once, as one grant. Default: 1. */
+    count?: number;
+    mode?: Mode;
+}
+
 export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits" | "priority"> {}
 
 export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {

@@ -1,7 +1,7 @@
 /** Milliseconds, or text with units: `"250ms"`, `"30s"`, `"1m30s"`, `"9 min"`, `"1w"`. */
 export type Duration = number | string;
 
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 const SPELLINGS = {
     "ms msec msecs millis millisecond milliseconds": 1,
     "s sec secs second seconds": 1000,

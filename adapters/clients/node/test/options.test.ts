@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { test } from "node:test";
-import { Client, LockLost, type Name, quote } from "tenure";
+import { Client, LockLost, type Name, type NotAcquired, quote } from "tenure";
 import { recorder } from "./mock.js";
 
 assert(process.env["TENURE_URLS"], "TENURE_URLS names the server of these tests");
@@ -153,4 +153,15 @@ test("a failed item keeps what its block threw", async () => {
     const [first, second] = items.map((item) => item.last_failure.reason);
     assert.match(first!, /^RangeError: mailbox\sfull$/);
     assert.equal(second, "{ status: 550 }");
+});
+
+test("a block knows the locks that it got from a pool, and a refusal their owner", async () => {
+    const labels = { of: randomUUID() };
+    for (const each of [1, 2]) await client.request("POST", `locks/${labels.of}/${each}:write`, { body: { labels } });
+    const devices = await client.lockFromPool(labels, { count: 2, owner: "ann" });
+    await devices.run(async ({ names, fence }) => {
+        assert.equal(await client.withLock(names, { reentrant: true, wait: 0 }, (lock) => lock.fence), fence);
+        const namesOwner = ({ problem }: NotAcquired) => problem?.holders?.[0]?.owner === "ann";
+        await assert.rejects(client.lockFromPool(labels, { wait: 0 }), namesOwner);
+    });
 });

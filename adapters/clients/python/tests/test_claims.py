@@ -272,6 +272,16 @@ class Options(WithClient):
             self.assertTrue(all(self.client.inspect(name).locked for name in names))
         self.assertFalse(self.client.inspect("{tenant}:7").locked)
 
+    def test_a_block_knows_the_locks_that_it_got_from_a_pool(self) -> None:
+        for name in (f"{self.name}/1", f"{self.name}/2"):
+            self.client.request("POST", f"/v1/locks/{name}:write", {"labels": {"of": self.name}})
+        with self.client.lock_from_pool({"of": self.name}, count=2, owner="ann") as lock:
+            self.assertRaises(tenure.Deadlock, self.client.lock(lock.names[1], wait=1).acquire)
+            with self.assertRaises(tenure.NotAcquired) as refused:
+                self.client.lock(lock.name, wait=0).acquire()
+        assert refused.exception.problem
+        self.assertEqual(refused.exception.problem["holders"][0]["owner"], "ann")
+
     def test_each_of_several_locks_has_the_mode(self) -> None:
         names = [self.name, f"{self.name}2"]
         with self.client.lock(names, capacity=2), self.client.lock(names, capacity=2, wait=0):

@@ -27,13 +27,14 @@ type request struct {
 	CA, Zone        string
 	Patience        int64 `json:"patience_ms"`
 
-	Name, Limits         string
+	Name, Limits, Labels string
 	Names                []string
 	TTL                  int64  `json:"ttl_ms"`
 	Wait                 *int64 `json:"wait_ms"`
 	Shared               bool
 	Renew                *bool
 	Permits, Capacity    int
+	Count                int
 	Priority             *int
 	Mode, Any, Tolerates string
 	Modes                []string

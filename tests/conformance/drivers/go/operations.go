@@ -125,6 +125,8 @@ func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err err
 		}
 	case r.Op == "adopt":
 		h.lock, err = c.AdoptExclusive(ctx, r.Name, r.Token)
+	case r.Labels != "":
+		h.lock, err = c.LockFromPool(ctx, r.Labels, r.Count, options(r)...)
 	case r.Any != "":
 		h.lock, err = c.LockAny(ctx, r.Names, options(r)...)
 	case r.Names != nil:
@@ -141,6 +143,7 @@ func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err err
 	go h.work(r.ID)
 	ok["fence"] = strconv.FormatUint(h.lock.Fence(), 10)
 	ok["lock"] = h.lock.Name()
+	ok["names"] = h.lock.Names()
 	ok["token"] = h.lock.Token()
 	return ok, nil
 }

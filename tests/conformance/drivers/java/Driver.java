@@ -137,6 +137,9 @@ public final class Driver {
         if (request.has("name")) {
             return client.lock(request.text("name"), options);
         }
+        if (request.has("labels")) {
+            return client.lockFromPool(request.text("labels"), (int) request.number("count"), options);
+        }
         List<String> names = request.texts("names");
         if (names.isEmpty()) {
             return client.admit(Options.pairs(request.text("limits")), options);
@@ -149,6 +152,7 @@ public final class Driver {
         working.put(id, new Work(lock.lost(), 0, 0));
         Map<String, Object> answer = new HashMap<>();
         answer.putAll(Map.of("lock", lock.name(), "fence", Long.toString(lock.fence()), "token", lock.token()));
+        answer.put("names", lock.names());
         if (lock instanceof Item item) {
             answer.putAll(Map.of("item", item.id(), "data", item.text(), "attempt", item.attempt()));
         }

@@ -53,7 +53,7 @@ final class Options {
     private static LockOptions apply(LockOptions options, String key, Json request) {
         int number = (int) request.number(key);
         return switch (key) {
-            case "ttl_ms" -> options.ttl(Duration.ofMillis(number));
+            case "ttl_ms" -> options.ttl(Duration.ofMillis(request.number(key)));
             case "wait_ms" -> options.maxWait(Duration.ofMillis(number));
             case "timeout_ms" -> options.timeout(Duration.ofMillis(number));
             case "at_least_ms" -> options.atLeast(Duration.ofMillis(number));

@@ -1,7 +1,7 @@
 import { Item, Leadership, Lock } from "./lock.js";
 import { type Name, type Pairs, type Value } from "./names.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
-import type { PushOptions, RequestOptions, TakeOptions } from "./options.js";
+import type { PoolOptions, PushOptions, RequestOptions, TakeOptions } from "./options.js";
 import { OwnedLock } from "./owned.js";
 import { type ClientOptions } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState } from "./state.js";
@@ -21,6 +21,8 @@ export declare class Client implements AsyncDisposable {
     constructor(options?: ClientOptions);
     /** Takes a lock, several at once, or `any` of several. Release it by `await using` or `release()`. */
     lock(names: Names, options?: LockOptions): Promise<Lock>;
+    /** Takes one of the locks with these labels, or `count` of them. `names` tells which. */
+    lockFromPool(labels: Pairs, { any, count, ...options }?: PoolOptions): Promise<Lock>;
     /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
     tryLock(names: Names, options?: LockOptions): Promise<Lock | null>;
     /** Calls `work` under a lock. Rejects with a `LockLost` if the lock was lost meanwhile. */

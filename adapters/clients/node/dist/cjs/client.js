@@ -60,6 +60,13 @@ class Client {
             : this.#claim((0, names_js_1.lockPath)(names), { ...common, mode: all[0].mode, ...semaphore }, atLeast);
         return new lock_js_1.Lock(await claim, wanted);
     }
+    /** Takes one of the locks with these labels, or `count` of them. `names` tells which. */
+    async lockFromPool(labels, { any = "first", count, ...options } = {}) {
+        // Servers before version 0.4 refuse `count`.
+        const search = { any, labels: (0, names_js_1.pairsJson)(labels), count: count === 1 ? undefined : count };
+        const lease = await this.#claim("locks", { ...options, ...search });
+        return new lock_js_1.Lock(lease, this.#wanted(modesOf(lease.grant.lock, options.mode), options));
+    }
     /** Like `lock`, but returns `null` if the lock is not available. By default it does not wait. */
     async tryLock(names, options = {}) {
         try {
@@ -231,6 +238,9 @@ class Client {
         const ttl = Math.max((0, time_js_1.ttlMillis)(givenTtl), atLeast);
         if (atLeast > 0 && ttl === Infinity)
             throw new TypeError("atLeast needs a ttl, and both must be finite");
+        // The servers would grant the ttl, and refuse the release.
+        if (atLeast > time_js_1.DAY_MS)
+            throw new errors_js_1.TenureError("bad-value", "atLeast must be at most 24 hours");
         const delay = lockDelay === undefined ? 0 : (0, time_js_1.millis)("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
         const claim = (0, claim_js_1.acquire)(this.#transport, this.#withdrawals, {

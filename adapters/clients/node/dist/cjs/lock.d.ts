@@ -4,6 +4,8 @@ export declare class Lock implements AsyncDisposable {
     #private;
     /** The name as the servers write it. Of several locks, it is the one that sorts first; with `any`, the one that was granted. */
     get name(): string;
+    /** The names of all its locks. An adoption without `exclusive` learns only one. */
+    get names(): string[];
     /** The number to send to your storage with each write. It is greater than all earlier ones. */
     get fence(): number;
     /** The secret that renews and releases the lock. Another process can `adopt` the lock with it. */

@@ -38,6 +38,10 @@ class Lock {
     get name() {
         return this.#lease.grant.lock;
     }
+    /** The names of all its locks. An adoption without `exclusive` learns only one. */
+    get names() {
+        return this.#lease.grant.all?.map(({ lock }) => lock) ?? [this.name];
+    }
     /** The number to send to your storage with each write. It is greater than all earlier ones. */
     get fence() {
         return this.#lease.grant.fence;

@@ -24,6 +24,8 @@ export interface components {
              * @enum {string}
              */
             any?: "first" | "random" | "round-robin";
+            /** @description With `any`: take this many of the locks at once, as one grant. Default: 1. */
+            count?: number;
             /** @description Only names that begin with this. */
             prefix?: string;
             /** @description Only locks, or identifiers of sessions, with matching pairs, such as `env="prod" and shard>=3u8`. */
@@ -34,7 +36,7 @@ export interface components {
             overlap?: boolean;
             /** @description The holder's name, for people. Default: the user, or the client's IP address. */
             holder?: string;
-            /** @description The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer. */
+            /** @description The time until the lock ends without a renewal: 500 ms to 30 days, for a session to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer. */
             ttl?: string;
             /** @description Instead of a `ttl`: the lock ends after this time, and needs no renewal. */
             expires?: string;
@@ -96,7 +98,7 @@ export interface components {
             tolerates?: string;
             /** @description The holder's name, for people. Default: the user, or the client's IP address. */
             holder?: string;
-            /** @description The time until the lock ends without a renewal: 500 ms to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer. */
+            /** @description The time until the lock ends without a renewal: 500 ms to 30 days, for a session to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads this answer. */
             ttl?: string;
             /** @description Instead of a `ttl`: the lock ends after this time, and needs no renewal. */
             expires?: string;
@@ -487,7 +489,7 @@ export interface components {
             field?: string | null;
             limit?: components["schemas"]["LimitFullBody"] | null;
             /** @description The holders that block the request. */
-            holders?: components["schemas"]["BlockerBody"][];
+            holders?: components["schemas"]["BlockingHolderBody"][];
             /**
              * Format: uint64
              * @description The last known position in the queue.
@@ -527,6 +529,33 @@ export interface components {
              */
             used: number;
         };
+        /** @description A holder that blocks a claim, or one that lost a lock which is not free yet. */
+        BlockingHolderBody: {
+            holder: string;
+            mode: string;
+            /** Format: uint32 */
+            permits?: number | null;
+            /** Format: uint32 */
+            capacity?: number | null;
+            /** Format: uint64 */
+            fence: number;
+            /**
+             * Format: uint64
+             * @description The holder lost the lock, and no other client gets it for this time.
+             */
+            lock_delay_remaining_ms?: number | null;
+            /** @description The user who claimed the lock, if the client had an API key. */
+            user?: string;
+            /** @description The owner that its claim named. */
+            owner?: string;
+            /**
+             * Format: uint64
+             * @description The time until the grant expires, unless it is renewed.
+             */
+            remaining_ms?: number | null;
+            /** @description Its locks, if the refused claim has several. */
+            locks?: string[];
+        };
     };
     responses: never;
     parameters: never;
@@ -555,5 +584,6 @@ export type TaintedPrefixBody = components['schemas']['TaintedPrefixBody'];
 export type PushedBody = components['schemas']['PushedBody'];
 export type ProblemBody = components['schemas']['ProblemBody'];
 export type LimitFullBody = components['schemas']['LimitFullBody'];
+export type BlockingHolderBody = components['schemas']['BlockingHolderBody'];
 export type $defs = Record<string, never>;
 export type operations = Record<string, never>;

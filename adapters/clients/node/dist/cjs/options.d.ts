@@ -41,6 +41,11 @@ export interface LockOptions extends CampaignOptions, Pick<api.AcquireLocksReque
     /** Keeps other claims out until this long after the grant, however early it is released. It raises the ttl. */
     atLeast?: Duration;
 }
+export interface PoolOptions extends CampaignOptions, Pick<LockOptions, "any" | "owner"> {
+    /** How many locks to take at once, as one grant. Default: 1. */
+    count?: number;
+    mode?: Mode;
+}
 export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits" | "priority"> {
 }
 export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {

@@ -1,5 +1,6 @@
 /** Milliseconds, or text with units: `"250ms"`, `"30s"`, `"1m30s"`, `"9 min"`, `"1w"`. */
 export type Duration = number | string;
+export declare const DAY_MS = 86400000;
 /** The milliseconds of the option `name`. */
 export declare function millis(name: string, duration: Duration): number;
 /** The milliseconds of a ttl. That of a static lock is `Infinity`. */

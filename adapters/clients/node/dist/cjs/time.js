@@ -1,5 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
+exports.DAY_MS = void 0;
 exports.millis = millis;
 exports.ttlMillis = ttlMillis;
 exports.timeoutMillis = timeoutMillis;
@@ -7,15 +8,15 @@ exports.span = span;
 exports.timerMillis = timerMillis;
 exports.now = now;
 exports.onResume = onResume;
-const DAY_MS = 86_400_000;
+exports.DAY_MS = 86_400_000;
 const SPELLINGS = {
     "ms msec msecs millis millisecond milliseconds": 1,
     "s sec secs second seconds": 1000,
     "m min mins minute minutes": 60_000,
     "h hr hrs hour hours": 3_600_000,
-    "d day days": DAY_MS,
-    "w week weeks": 7 * DAY_MS,
-    "y year years": 365 * DAY_MS,
+    "d day days": exports.DAY_MS,
+    "w week weeks": 7 * exports.DAY_MS,
+    "y year years": 365 * exports.DAY_MS,
 };
 const UNITS = new Map(Object.entries(SPELLINGS).flatMap(([units, ms]) => units.split(" ").map((unit) => [unit, ms])));
 const PART = /(\d+(?:\.\d+)?)\s*([a-z]+)\s*/g;

@@ -1,12 +1,12 @@
 import { coveringLock, refuseDeadlock } from "./blocks.js";
 import { acquire, adopt, adoptExclusively } from "./claim.js";
-import { NotAcquired } from "./errors.js";
+import { NotAcquired, TenureError } from "./errors.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import { lockPath, nameText, pairsJson } from "./names.js";
 import { OwnedLock } from "./owned.js";
 import { settingsOf } from "./settings/settings.js";
 import { follow, leaderOf, read, stateOf } from "./state.js";
-import { millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { DAY_MS, millis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { newKey } from "./net/request.js";
 import { Transport } from "./net/transport.js";
 import { Withdrawals } from "./withdrawals.js";
@@ -49,6 +49,11 @@ export class Client {
             ? this.#claim("locks", { ...common, all }, atLeast)
             : this.#claim(lockPath(names), { ...common, mode: all[0].mode, ...semaphore }, atLeast);
         return new Lock(await claim, wanted);
+    }
+    async lockFromPool(labels, { any = "first", count, ...options } = {}) {
+        const search = { any, labels: pairsJson(labels), count: count === 1 ? undefined : count };
+        const lease = await this.#claim("locks", { ...options, ...search });
+        return new Lock(lease, this.#wanted(modesOf(lease.grant.lock, options.mode), options));
     }
     async tryLock(names, options = {}) {
         try {
@@ -185,6 +190,8 @@ export class Client {
         const ttl = Math.max(ttlMillis(givenTtl), atLeast);
         if (atLeast > 0 && ttl === Infinity)
             throw new TypeError("atLeast needs a ttl, and both must be finite");
+        if (atLeast > DAY_MS)
+            throw new TenureError("bad-value", "atLeast must be at most 24 hours");
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
         const claim = acquire(this.#transport, this.#withdrawals, {

@@ -27,6 +27,9 @@ export class Lock {
     get name() {
         return this.#lease.grant.lock;
     }
+    get names() {
+        return this.#lease.grant.all?.map(({ lock }) => lock) ?? [this.name];
+    }
     get fence() {
         return this.#lease.grant.fence;
     }

@@ -1,4 +1,4 @@
-const DAY_MS = 86_400_000;
+export const DAY_MS = 86_400_000;
 const SPELLINGS = {
     "ms msec msecs millis millisecond milliseconds": 1,
     "s sec secs second seconds": 1000,

@@ -132,6 +132,29 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             spec.permits, spec.capacity = permits or 0, capacity
         return self._for_lock(spec)
 
+    def lock_from_pool(
+        self,
+        labels: Pairs,
+        *,
+        count: int = 1,
+        ttl: Duration | None = "30s",
+        wait: Duration | None = None,
+        timeout: Duration | None = None,
+        priority: int | None = None,
+        tolerates: Pairs | None = None,
+        renew: bool = True,
+        owner: str | None = None,
+        fields: Fields | None = None,
+    ) -> ForLock:
+        """A claim for `count` of the locks with these labels, as one grant. `names` tells which."""
+        own = _queueing(priority, tolerates)
+        own |= {"any": "first", "labels": _names.pairs("labels", labels), "owner": owner}
+        own["count"] = None if count == 1 else count  # servers before 0.4 refuse the field
+        spec = self._spec(Route("/locks"), own, ttl, wait, timeout, fields)
+        spec.renew = renew
+        spec.is_exclusive_pool = _SHAPING_FIELDS.isdisjoint(fields or ())
+        return self._for_lock(spec)
+
     def adopt(
         self, name: Name, token: str, *, renew: bool = True, exclusive: bool = False
     ) -> ForLock:

@@ -22,6 +22,8 @@ class NotAcquired(TenureError):
 
     holders: tuple[str, ...] = ()
     """The holders that blocked the claim."""
+    problem: ProblemBody | None = None
+    """The server's whole answer. Its `holders` may have `user`, `owner` and `remaining_ms`."""
 
 
 class Deadlock(NotAcquired):
@@ -50,6 +52,7 @@ def refusal(problem: ProblemBody) -> TenureError:
             detail = f"{detail}; held by {', '.join(holders[:_HOLDERS_SHOWN])}{more}"
         error = NotAcquired(code, detail)
         error.holders = holders
+        error.problem = problem
         return error
     if code == "not-held":
         return LockLost("lost", detail)

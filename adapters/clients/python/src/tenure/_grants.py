@@ -45,6 +45,7 @@ class ClaimSpec:
     permits: int = 0
     """The permits that it takes of each of `names`, if these are semaphores."""
     capacity: int | None = None
+    is_exclusive_pool: bool = False
     reentrant: bool = False
     at_least: float = 0
     value: str | None = None
@@ -57,6 +58,8 @@ class ClaimSpec:
 
 def obtain(spec: ClaimSpec, runtime: Runtime, wait: float, ends: float) -> Steps[Lease]:
     """Waits for the grant. If it is interrupted, it leaves neither ticket nor grant."""
+    if spec.at_least > 24 * 3600:  # the servers would grant the ttl, and refuse the release
+        raise TenureError("bad-value", "at_least must be at most 24 hours")
     fields = {**spec.fields, "holder": spec.fields["holder"] or f"{_host()}:{os.getpid()}"}
     if spec.value:
         fields["value"] = spec.value

@@ -32,6 +32,11 @@ class Held:
         return self._lease.grant["lock"]
 
     @property
+    def names(self) -> tuple[str, ...]:
+        """The names of all its locks. An adoption without `exclusive` learns only one."""
+        return tuple(part["lock"] for part in self._lease.grant.get("all", ())) or (self.name,)
+
+    @property
     def fence(self) -> int:
         """The fencing token: greater than that of every earlier grant."""
         return self._lease.grant["fence"]

@@ -38,15 +38,18 @@ _entries: ContextVar[tuple[_Entry, ...]] = ContextVar("tenure", default=())
 
 def record(spec: ClaimSpec, lock: Held, runtime: Runtime, place: Place | None) -> None:
     """Notes that the caller's further claims are nested in this lock, as long as it is held."""
-    if spec.modes:
+    if spec.modes or spec.is_exclusive_pool:
         kept = (old for old in _entries.get() if (held := old.lock()) and held.held)
-        caller, modes = weakref.ref(runtime.caller()), _held_modes(spec, lock_name(lock.name))
+        caller, modes = weakref.ref(runtime.caller()), _held_modes(spec, lock)
         entry = _Entry(spec, modes, weakref.ref(lock), caller, place, runtime.has_threads)
         _entries.set((*kept, entry))
 
 
-def _held_modes(spec: ClaimSpec, granted: str) -> dict[str, str]:
+def _held_modes(spec: ClaimSpec, lock: Held) -> dict[str, str]:
     """The servers may spell the name of the granted lock in another way than the claim."""
+    if spec.is_exclusive_pool:
+        return dict.fromkeys(map(lock_name, lock.names), "ex")
+    granted = lock_name(lock.name)
     modes = {} if spec.fields.get("any") else dict(spec.modes)
     if granted in spec.modes:
         modes[granted] = spec.modes[granted]

@@ -43,7 +43,7 @@ class ProblemBody(TypedDict):
     outcome: str
     field: NotRequired[str | None]
     limit: NotRequired[LimitFullBody | None]
-    holders: NotRequired[list[BlockerBody]]
+    holders: NotRequired[list[BlockingHolderBody]]
     position: NotRequired[int | None]
     capacity: NotRequired[int | None]
     gate: NotRequired[int | None]
@@ -80,6 +80,7 @@ class VerifiedBody(TypedDict):
     permits: NotRequired[int | None]
     capacity: NotRequired[int | None]
     remaining_ms: NotRequired[int | None]
+    revoked_ms: NotRequired[int | None]
     highest_fence: int | None
     receipt: NotRequired[str | None]
 
@@ -164,6 +165,19 @@ class LimitFullBody(TypedDict):
     values: str
     max: int
     used: int
+
+
+class BlockingHolderBody(TypedDict):
+    holder: str
+    mode: str
+    permits: NotRequired[int | None]
+    capacity: NotRequired[int | None]
+    fence: int
+    lock_delay_remaining_ms: NotRequired[int | None]
+    user: NotRequired[str]
+    owner: NotRequired[str]
+    remaining_ms: NotRequired[int | None]
+    locks: NotRequired[list[str]]
 
 
 class FailureBody(TypedDict):

@@ -23,7 +23,7 @@ import tenure.internal.cluster.Target;
 
 /** Asks until the client has a lease. After a failure, neither a ticket nor a grant stays behind. */
 final class Claim {
-    /** The longest ttl or wait that a server accepts. */
+    /** The longest minimum time or wait that a server accepts. */
     static final long MAX_DURATION = 86_400 * SECOND;
 
     /** How long a failed call waits for its withdrawal. */
@@ -99,6 +99,14 @@ final class Claim {
         }
         moveToParts(distinct);
         return acquire(Routes.LOCKS, distinct.toString());
+    }
+
+    Lease forPool(int count) throws InterruptedException {
+        body.putIfAbsent("any", "first");
+        if (count != 1) { // servers before version 0.4 refuse the field
+            body.put("count", count);
+        }
+        return acquire(Routes.LOCKS, "the pool " + body.get("labels"));
     }
 
     Lease forLimits() throws InterruptedException {

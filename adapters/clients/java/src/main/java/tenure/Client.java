@@ -90,6 +90,11 @@ public final class Client implements AutoCloseable {
         return lockAll(names, options.field("any", options.fields().getOrDefault("any", "first")));
     }
 
+    /** Waits for so many locks whose labels match a condition, such as {@code kind="android"}, as one grant. */
+    public HeldLock lockFromPool(String labels, int count, LockOptions options) throws InterruptedException {
+        return new HeldLock(claim(options.field("labels", labels)).forPool(count));
+    }
+
     /** Returns an exclusive lock as a {@link java.util.concurrent.locks.Lock}. It sends no request. */
     public DistributedLock reentrantLock(String name) {
         return reentrantLock(name, DEFAULTS);

@@ -1,5 +1,6 @@
 package tenure;
 
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import tenure.errors.LockLostException;
 import tenure.errors.UnavailableException;
@@ -16,6 +17,12 @@ public class HeldLock implements AutoCloseable {
     /** Returns its name. Of several locks it is the one that sorts first, or the one that was chosen. */
     public String name() {
         return lease.name();
+    }
+
+    /** Returns the names of all its locks. */
+    public List<String> names() {
+        List<String> names = lease.grant().objects("all").stream().map(part -> part.text("lock")).toList();
+        return names.isEmpty() ? List.of(name()) : names;
     }
 
     /** Returns the fencing token. Send it with each write, so that your storage can refuse a former holder. */

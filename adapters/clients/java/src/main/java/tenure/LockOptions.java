@@ -17,6 +17,7 @@ import tenure.internal.base.Time;
  */
 public final class LockOptions {
     private static final long MIN_TTL = 500 * MILLISECOND;
+    private static final long MAX_TTL = Duration.ofDays(30).toNanos();
     private static final Set<String> OWN_FIELDS = Set.of("ttl", "ttl_ms", "wait", "wait_ms", "async", "all");
 
     private final Map<String, Object> fields;
@@ -40,10 +41,10 @@ public final class LockOptions {
         this.renews = renews;
     }
 
-    /** Sets how long the lock lasts after its last renewal, and so after a crash: from 500 ms to 24 hours. */
+    /** Sets how long the lock lasts after its last renewal, and so after a crash: from 500 ms to 30 days. */
     public LockOptions ttl(Duration ttl) {
-        if (Time.nanos(ttl) < MIN_TTL || Time.nanos(ttl) > Claim.MAX_DURATION) {
-            throw new IllegalArgumentException("the ttl " + ttl + " is not between 500 ms and 24 hours");
+        if (Time.nanos(ttl) < MIN_TTL || Time.nanos(ttl) > MAX_TTL) {
+            throw new IllegalArgumentException("the ttl " + ttl + " is not between 500 ms and 30 days");
         }
         return with(Timing.TTL, Time.nanos(ttl));
     }
