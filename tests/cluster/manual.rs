@@ -448,7 +448,7 @@ fn readme(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --dev");
     let ran = ["limit add ci-jobs", "push photos"].map(|with| shell.run_block(with));
     shell.run(BOTH_RESIZED, "");
-    let shared = ["$ tenure ls staging/\nLOCK", "write phone/1"].map(|with| shell.run_block(with));
+    let shared = ["$ tenure ls staging/\nLOCK", "label phone/1"].map(|with| shell.run_block(with));
     shell.run("tenure history staging/1 --holders | grep released", "");
     shell.run(
         "tenure history --prefix phone/ --holders | grep phone/2",

@@ -2,10 +2,12 @@
 
 mod ci_systems;
 mod deployments;
+mod firewall;
+mod freezes;
 mod owners;
 mod pages;
+mod pools;
 mod rates;
 mod services;
 mod sharing;
 mod site;
-mod taints;

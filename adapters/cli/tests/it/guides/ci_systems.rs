@@ -1,6 +1,7 @@
 //! The files for GitHub Actions, GitLab CI and Jenkins. Their scripts run in the shells that those
 //! systems would start; nothing checks the rest of their syntax.
 
+use super::freezes::OnCall;
 use super::pages::{blocks, substitute};
 use super::site::{Site, WAITS};
 use rustix::process::Signal;
@@ -62,16 +63,17 @@ fn jenkins(site: &Site, name: &str, file: &str) -> String {
     let scripts: Vec<&str> = starts.filter_map(|it| it.split('\'').next()).collect();
     let steps = install_steps(site, name, &scripts).join(" ");
     format!(
-        "export BUILD_URL=https://ci.example/runs/$WHO WORKSPACE_TMP=tmp-$WHO; mkdir $WORKSPACE_TMP
+        "export BUILD_URL=https://ci.example/runs/$WHO WORKSPACE_TMP=tmp-$WHO; mkdir -p $WORKSPACE_TMP
         trap 'trap \"\" TERM; kill 0' EXIT
         for step in {steps}; do sh -xe $step || exit; done"
     )
 }
 
 fn site_with_scripts(setup: &str) -> Site {
-    let site = Site::new(setup);
+    let mut site = Site::behind_firewall(setup);
+    OnCall::add_to(&mut site);
     site.install("deploy.sh", WAITS);
-    site.install("smoke-test.sh", "echo $WHO-tests >>started");
+    site.install("migrate.sh", WAITS);
     site
 }
 
@@ -93,10 +95,11 @@ fn check_one_step(site: &Site, runner: Runner, file: &str, look: &str) {
     site.run("rm started");
 }
 
-/// The lock lasts over all steps, and the log has no token. A job that has lost the lock fails.
+/// The lock lasts over all steps, and the log has no token.
 /// Returns how the lock of a failed job has ended.
 fn check_several_steps(site: &Site, runner: Runner, file: &str) -> String {
     let job = runner(site, "steps", &substitute(file, "--ttl 30s", "--ttl 5s"));
+    site.install("deploy.sh", "echo $WHO-deploys >>started");
     let first = site.start("c", &job);
     site.wait_until_started(1);
     let failing = site.start("d", &job);
@@ -118,18 +121,38 @@ fn check_several_steps(site: &Site, runner: Runner, file: &str) -> String {
     let cancelled = site.start("e", &job);
     site.wait_until_started(4);
     cancelled.signal(Signal::KILL);
-    let forced = site.start("f", &job);
-    site.wait_until_started(5);
+    check_incident(site, &job);
+    assert_eq!(site.started(), ["c", "c-deploys", "d", "e", "f", "f", "g"]);
     let ends = site.ends("deploy/prod");
-    site.force_unlock("deploy/prod");
-    site.end("f", 0);
-    forced.expect_exit(74);
-    assert_eq!(site.started(), ["c", "c-tests", "d", "e", "f", "f-tests"]);
-    let [.., succeeded, failed, killed] = &ends[..] else {
+    let [_, _, succeeded, failed, killed, ..] = &ends[..] else {
         panic!("three jobs have ended: {ends:?}");
     };
     assert_eq!([succeeded, killed], ["released", "expired"]);
     failed.clone()
+}
+
+/// A freeze ends a waiting job. A job fails if it loses the lock in its last step, and begins no
+/// further step if the lock is revoked.
+fn check_incident(site: &Site, job: &str) {
+    let before = site.started().len();
+    site.install("deploy.sh", WAITS);
+    site.end("f", 0);
+    let forced = site.start("f", job);
+    site.wait_until_started(before + 2);
+    let frozen = site.start("g", job);
+    site.wait_for_waiters("deploy/prod", 1);
+    OnCall(site).freeze();
+    assert!(frozen.expect_exit(73).contains("release week"));
+    site.force_unlock("deploy/prod");
+    site.end("f", 0);
+    forced.expect_exit(74);
+
+    OnCall(site).lift();
+    let repeated = site.start("g", job);
+    site.wait_until_started(before + 3);
+    OnCall(site).revoke();
+    site.end("g", 0);
+    repeated.expect_exit(1);
 }
 
 #[test]

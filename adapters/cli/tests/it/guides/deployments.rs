@@ -10,7 +10,7 @@ use tenure_tests::process::signal_process;
 fn a_lock_over_several_steps_lasts_as_long_as_its_job() {
     let [setup, job, look] = blocks("ci-steps.md");
     let job = substitute(&job, "--ttl 30s", "--ttl 5s");
-    let site = Site::new(&setup);
+    let site = Site::behind_firewall(&setup);
     site.install("migrate.sh", WAITS);
     site.install("deploy.sh", "echo $WHO-deploys >>started");
     let first = site.start("a", &job);
@@ -83,7 +83,7 @@ fn no_lock_is_left_for_a_job_that_has_ended_or_got_no_token() {
 #[test]
 fn of_runs_that_arrive_as_1_2_4_3_the_first_and_the_fourth_deploy() {
     let [setup, deploy, reset, look] = blocks("newest-deployment.md");
-    let site = Site::new(&setup);
+    let site = Site::behind_firewall(&setup);
     site.install("deploy.sh", WAITS);
     let start = |run: &str| site.start(run, &format!("CI_PIPELINE_ID={run}; {deploy}"));
     let first = start("1");
@@ -94,18 +94,18 @@ fn of_runs_that_arrive_as_1_2_4_3_the_first_and_the_fourth_deploy() {
     wait_until("the fourth has begun", || {
         site.show("deploy/web")["gate"] == 4
     });
-    assert!(start("3").expect_exit(73).contains("skipped"));
+    assert!(start("3").expect_exit(0).contains("skipped"));
     site.expect_outputs(&look, &["fence 4", "deploy.sh", "deploy.sh"]);
     site.end("1", 0);
     site.end("4", 5);
     first.expect_exit(0);
-    second.expect_exit(73);
+    assert!(second.expect_exit(0).contains("skipped"));
     fourth.expect_exit(5);
     assert_eq!(site.started(), ["1", "4"]);
 
     site.install("deploy.sh", SHORT);
     start("4").expect_exit(0);
-    start("1").expect_exit(73);
+    assert!(start("1").expect_exit(0).contains("skipped"));
     site.run(&reset);
     start("1").expect_exit(0);
     assert_eq!(site.started(), ["1", "4", "4", "1"]);

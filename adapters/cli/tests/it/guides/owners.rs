@@ -16,9 +16,13 @@ fn a_booking_is_extended_and_released_by_its_owner_and_no_other() {
         on(machine, &format!("echo tnr_… | {login}")).expect_exit(0);
     }
     on("laptop", &book).expect_exit(0);
-    assert!(bob(&book).expect_exit(73).contains("load test"));
     assert!(on("desktop", &book).expect_exit(73).contains("(owned)"));
     let booking = "load test (user ann, owner ann)";
+    let refusal = bob(&book).expect_exit(73);
+    assert!(
+        refusal.contains(booking) && refusal.contains("71 h"),
+        "{refusal}"
+    );
     site.expect_outputs(&look, &[booking, booking, booking, "load test"]);
 
     bob(&work).expect_exit(1);
@@ -27,17 +31,53 @@ fn a_booking_is_extended_and_released_by_its_owner_and_no_other() {
     on("desktop", &work).expect_exit(0);
     on("desktop", &extend).expect_exit(0);
     let left = site.show("staging/1")["holders"][0]["remaining_ms"].as_u64();
-    assert!(left > Some(11 * 3_600_000), "{left:?}");
+    assert!(left > Some(6 * 86_400_000), "{left:?}");
 
-    let next = bob(&substitute(&book, "--ttl 8h", "--expires 7d --wait 2h"));
+    let next = bob(&substitute(&book, "--ttl 3d", "--ttl 30d --wait 2h"));
     site.wait_for_waiters("staging/1", 1);
     on("desktop", &release).expect_exit(0);
     next.expect_exit(0);
     on("laptop", &work).expect_exit(1);
     assert_eq!(site.started(), ["desktop"]);
-    bob(&extend).expect_exit(1);
     bob(&release).expect_exit(0);
     assert_eq!(site.run(&release).trim(), "Nothing to release.");
+}
+
+#[test]
+fn a_pipeline_waits_for_a_booking_whose_work_fails_is_cancelled_and_is_revoked() {
+    let [setup, _, book, extend, release, work, _] = blocks("book-an-environment.md");
+    let [ci_setup, job, _] = blocks("ci-steps.md");
+    let mut site = Site::behind_firewall(&setup);
+    site.add_users(&substitute(&ci_setup, "deploy/", "staging/"));
+    site.install("migrate.sh", "");
+    site.install("deploy.sh", WAITS);
+    site.start("ann", &book).expect_exit(0);
+    let pipeline = site.start_as(1, "ci", &substitute(&job, "deploy/prod", "staging/1"));
+    site.wait_for_waiters("staging/1", 1);
+    site.end("ann", 3);
+    site.start("ann", &work).expect_exit(3);
+    let cancelled = site.start("ann", &work);
+    site.wait_until_started(2);
+    cancelled.cancel();
+    site.start_as(1, "ci", &work).expect_exit(1);
+
+    let holder = || site.show("staging/1")["holders"][0].clone();
+    let fence = &holder()["fence"];
+    site.run_as_operator(&format!(
+        "tenure revoke staging/1 --fence {fence} --reason needed"
+    ));
+    assert!(site.start("ann", &work).expect_exit(1).contains("revoked"));
+    assert!(
+        site.start("ann", &extend)
+            .expect_exit(0)
+            .contains("revoked")
+    );
+    let days_left = holder()["remaining_ms"].as_u64().map(|ms| ms / 86_400_000);
+    assert_eq!(days_left, Some(2));
+    site.start("ann", &release).expect_exit(0);
+    site.end("ci", 0);
+    pipeline.expect_exit(0);
+    assert_eq!(site.started(), ["ann", "ann", "ci"]);
 }
 
 #[test]
@@ -63,9 +103,9 @@ fn of_twenty_bookings_with_one_owner_one_succeeds() {
 #[test]
 fn the_next_machine_reboots_when_the_last_one_is_healthy() {
     let [setup, unit, reboot, look] = blocks("reboots.md");
-    let site = Site::new(&setup);
+    let site = Site::behind_firewall(&setup);
     site.install("hostname", "echo $WHO");
-    site.install("pretend-reboot", SHORT);
+    site.install("pretend-reboot", "exit 5");
     site.install("check-health", "[ -e healthy-$WHO ]");
     let reboot = substitute(&reboot, "systemctl reboot", "./pretend-reboot");
     let [variables, check, release] =
@@ -73,12 +113,13 @@ fn the_next_machine_reboots_when_the_last_one_is_healthy() {
     let check = substitute(&check, "/usr/local/bin/", "./");
     let boot = format!("export {variables}; {check} && {release}");
 
-    site.start("a", &reboot).expect_exit(0);
+    site.start("a", &reboot).expect_exit(5);
+    site.install("pretend-reboot", SHORT);
     let second = site.start("b", &reboot);
     site.wait_for_waiters("reboot", 1);
+    site.start("a", &reboot).expect_exit(0);
     site.start("a", &boot).expect_exit(1);
-    site.start("a", &reboot).expect_exit(73);
-    site.run("tenure verify reboot --owner a; touch healthy-c");
+    site.run("touch healthy-c");
     site.start("c", &boot).expect_exit(0);
     site.expect_outputs(&look, &["owner a", "machines"]);
     assert_eq!(site.started(), ["a"]);
@@ -93,7 +134,17 @@ fn the_next_machine_reboots_when_the_last_one_is_healthy() {
     for (machine, code) in [("c", 0), ("d", 0), ("e", 0), ("f", 73)] {
         site.start(machine, &three_at_once).expect_exit(code);
     }
-    assert_eq!(site.started(), ["a", "b", "c", "d", "e"]);
+
+    // A cancelled run keeps its position for a while, but takes nothing and holds back no other.
+    let waits = substitute(&reboot, "--wait 1h", "--wait 1h --permits 1/3");
+    let cancelled = site.start("f", &waits);
+    site.wait_for_waiters("reboot", 1);
+    cancelled.cancel();
+    let next = site.start("g", &waits);
+    site.wait_for_waiters("reboot", 2);
+    site.start("c", &boot).expect_exit(0);
+    next.expect_exit(0);
+    assert_eq!(site.started(), ["a", "b", "c", "d", "e", "g"]);
 }
 
 #[test]

@@ -50,6 +50,24 @@ fn a_short_cron_job_runs_once_a_turn_and_is_recorded_as_released() {
 }
 
 #[test]
+fn a_failed_or_cancelled_cron_job_uses_up_the_turn_and_a_missing_script_does_not() {
+    let [setup, crontab, _, _, _] = blocks("cron.md");
+    let job = format!("set -a\n{}", substitute(&crontab, "0 3 * * * ", "exec "));
+    let site = Site::behind_firewall(&setup);
+    site.start("missing", &job).expect_exit(127);
+    site.install("report.sh", WAITS);
+    site.end("failing", 3);
+    site.start("failing", &job).expect_exit(3);
+    site.start("late", &job).expect_exit(73);
+    site.force_unlock("cron/report");
+    let cancelled = site.start("cancelled", &job);
+    site.wait_until_started(2);
+    cancelled.cancel();
+    site.start("late", &job).expect_exit(73);
+    assert_eq!(site.started(), ["failing", "cancelled"]);
+}
+
+#[test]
 fn one_candidate_leads_and_the_next_follows_it() {
     let [setup, candidate, observer, look] = blocks("leader-election.md");
     let site = Site::new(&setup);

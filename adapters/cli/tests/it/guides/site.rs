@@ -1,9 +1,11 @@
 //! Runs the code blocks of a guide in shells, as the guide's users, against a server of their own.
 
+use super::firewall::forward_port;
 use crate::process_tree::wait_until_signals_are_handled;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 use std::fmt::Write as _;
+use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
@@ -51,6 +53,13 @@ impl Shell {
         self.0.output()
     }
 
+    /// Sends SIGTERM, as a CI system does, and waits for the end.
+    pub(super) fn cancel(mut self) {
+        self.signal(Signal::TERM);
+        let status = self.0.wait_for_exit(PATIENCE);
+        assert!(!status.success(), "{}", self.0.output());
+    }
+
     pub(super) fn wait_for_line(&self, text: &str) {
         let find = |line: &str| line.contains(text).then_some(());
         self.0.wait_for_line(PATIENCE, text, find);
@@ -70,6 +79,8 @@ pub(super) struct Site {
     pub(super) members: Members,
     /// The API keys, in the order in which the users were added.
     keys: Vec<String>,
+    /// The address of the server for jobs.
+    job_endpoint: SocketAddr,
 }
 
 impl Site {
@@ -78,8 +89,20 @@ impl Site {
         let mut members = Members::new(1);
         members.start_all();
         let keys = Vec::new();
-        let mut site = Self { members, keys };
+        let job_endpoint = members.client(1);
+        let mut site = Self {
+            members,
+            keys,
+            job_endpoint,
+        };
         site.add_users(setup);
+        site
+    }
+
+    /// Like [`Site::new`], but the scripts of [`Site::start`] reach only the native port.
+    pub(super) fn behind_firewall(setup: &str) -> Self {
+        let mut site = Self::new(setup);
+        site.job_endpoint = forward_port(site.members.client(1));
         site
     }
 
@@ -92,18 +115,19 @@ impl Site {
     /// Writes a script into the shells' folder, which is first in their `PATH`.
     pub(super) fn install(&self, program: &str, text: &str) {
         let path = self.members.path().join(program);
-        let text = self.with_own_cluster(text, &self.keys[0]);
+        let text = self.with_own_cluster(text, &self.keys[0], self.job_endpoint);
         fs::write(&path, format!("#!/bin/sh\n{text}\n")).expect("there is room");
         fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("it is there");
     }
 
     /// Replaces the addresses, paths and API keys of the manual.
-    fn with_own_cluster(&self, script: &str, key: &str) -> String {
+    fn with_own_cluster(&self, script: &str, key: &str, endpoint: SocketAddr) -> String {
         let config = self.members.config_file(1);
         let script = script
-            .replace("locks.example:7601", &self.members.client(1).to_string())
+            .replace("locks.example:7601", &endpoint.to_string())
             .replace("/var/lib/tenure", &config.to_string_lossy())
             .replace("/usr/bin/tenure", "tenure")
+            .replace("/usr/bin/report.sh", "./report.sh")
             .replace("tnr_…", key);
         KEY_FILES
             .iter()
@@ -111,12 +135,12 @@ impl Site {
     }
 
     /// The variables are those that the first block of a guide exports for the later ones.
-    fn start_with_key(&self, key: &str, who: &str, script: &str) -> Shell {
+    fn start_with_key(&self, key: &str, endpoint: SocketAddr, who: &str, script: &str) -> Shell {
         let folder = self.members.path();
         let programs = binary::tenure().parent().expect("it is in a folder");
         let path = env::var("PATH").expect("it is set");
         let path = format!("{}:{}:{path}", folder.display(), programs.display());
-        let script = self.with_own_cluster(script, key);
+        let script = self.with_own_cluster(script, key, endpoint);
         let mut command = Command::new("sh");
         command.args(["-c", &script]).current_dir(folder);
         command
@@ -124,15 +148,18 @@ impl Site {
             .env("PATH", path)
             .env("HOME", folder.join(format!("home-{who}")))
             .env("TENURE_CLIENT_FILE", "/dev/null")
-            .env("TENURE_ENDPOINTS", self.members.client(1).to_string())
+            .env("TENURE_ENDPOINTS", endpoint.to_string())
             .env("TENURE_API_KEY", key)
             .env("WHO", who);
+        if endpoint != self.members.client(1) {
+            command.env("TENURE_DISCOVERY", "off");
+        }
         Shell(Process::start(command.process_group(0)))
     }
 
     /// Starts a script on the machine `who`, as the user that was added in this place, from 0.
     pub(super) fn start_as(&self, user: usize, who: &str, script: &str) -> Shell {
-        self.start_with_key(&self.keys[user], who, script)
+        self.start_with_key(&self.keys[user], self.job_endpoint, who, script)
     }
 
     /// Starts a script on the machine `who`, as the first user.
@@ -140,15 +167,25 @@ impl Site {
         self.start_as(0, who, script)
     }
 
-    /// Runs commands as the first user. All must succeed.
+    /// Runs commands as the first user, with all ports. All must succeed.
     pub(super) fn run(&self, script: &str) -> String {
-        let shell = self.start("test", &format!("set -e\n{script}"));
+        let shell = self.start_with_key(
+            &self.keys[0],
+            self.members.client(1),
+            "test",
+            &format!("set -e\n{script}"),
+        );
         shell.expect_exit(0)
     }
 
     /// Runs commands without an API key, which on loopback gives all permissions.
     pub(super) fn run_as_operator(&self, script: &str) -> String {
-        let shell = self.start_with_key("", "operator", &format!("set -e\n{script}"));
+        let shell = self.start_with_key(
+            "",
+            self.members.client(1),
+            "operator",
+            &format!("set -e\n{script}"),
+        );
         shell.expect_exit(0)
     }
 
