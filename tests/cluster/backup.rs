@@ -17,6 +17,8 @@ use tenure_tests::members::{Members, PATIENCE, wait_until};
 mod refused;
 mod scheduled;
 
+const DAY_MS: u64 = 86_400_000;
+
 /// A change that the old cluster answered, and its position in the log.
 #[derive(Debug)]
 struct AckedChange {
@@ -241,10 +243,39 @@ fn assert_no_session_reused(rounds: &[Round], http: &mut Http) {
     }
 }
 
+fn book_and_freeze(server: SocketAddr) {
+    let http = &mut Http::connect(server, PATIENCE).expect("it listens");
+    for target in [
+        "/v1/locks/staging?ttl=30d&owner=ann",
+        "/v1/locks:taint?prefix=deploy/&set=freeze=week",
+    ] {
+        let answer = request(http, "POST", target, &[]);
+        assert_eq!(answer.status, 200, "{answer:?}");
+    }
+}
+
+fn assert_booked_and_frozen(http: &mut Http) {
+    let booking = request(http, "GET", "/v1/locks/staging", &[]).json();
+    let left = booking["holders"][0]["remaining_ms"].as_u64();
+    assert!(left > Some(29 * DAY_MS), "{booking}");
+    let renewed = request(http, "PATCH", "/v1/locks/staging?owner=ann", &[]).json();
+    assert_eq!(renewed["ttl_ms"], 30 * DAY_MS, "{renewed}");
+    let deploy = |http: &mut Http| request(http, "POST", "/v1/locks/deploy/prod", &[]);
+    assert_eq!(deploy(http).json()["code"], "tainted");
+    request(
+        http,
+        "POST",
+        "/v1/locks:taint?prefix=deploy/&remove=freeze",
+        &[],
+    );
+    assert_eq!(deploy(http).status, 200);
+}
+
 #[test]
 fn a_backup_of_a_busy_cluster_is_restored_twice_and_the_new_cluster_grows() {
     let mut old = Members::new(3);
     old.start_all();
+    book_and_freeze(old.http(1));
     let (backup, rounds) = Load::during(&mut old, |old, load| {
         let answered = load.wait_for_progress();
         let backup = save(old, ["--endpoints", &old.client(2).to_string()]);
@@ -263,6 +294,7 @@ fn a_backup_of_a_busy_cluster_is_restored_twice_and_the_new_cluster_grows() {
     let http = &mut Http::connect(new.http(1), PATIENCE).expect("it listens");
     let first = try_change(http, "POST", "/v1/locks/first", &[]).expect("the lock is free");
     assert!(first.fence() > fence, "the first restore gave {fence}");
+    assert_booked_and_frozen(http);
     for newcomer in [2, 3] {
         new.invite(newcomer, &[]);
         new.start(newcomer);

@@ -227,6 +227,39 @@ fn a_rotation_under_load_ends_no_connection_and_no_lock() {
 }
 
 #[test]
+fn a_booking_stays_with_its_owner_when_the_old_key_is_dropped() {
+    let cluster = Cluster::start(1);
+    let run = |api_key: &str, line: &str| {
+        let mut command = cluster.tenure(&Vec::from_iter(line.split(' ')));
+        command
+            .env("TENURE_API_KEY", api_key)
+            .output()
+            .expect("it runs")
+    };
+    let old = cluster.api_key(&["user", "add", "ann", "--allow", "lock *"]);
+    let token = text(&run(&old, "acquire staging --ttl 30d --owner ann").stdout);
+    cluster.step(&["--add"], TWO_KEYS);
+    cluster.step(&["--swap"], TWO_KEYS);
+    cluster.expect_drop_refused("such as staging in zone default");
+    let new = cluster.api_key(&["user", "key", "ann"]);
+    cluster.step(&["--drop", "--lose-locks"], ONE_KEY);
+    let refusal = output_text(&run(
+        &new,
+        &format!("release staging --token {}", token.trim()),
+    ));
+    assert!(refusal.contains("bad-proof"), "{refusal}");
+    assert!(output_text(&run(&new, "ls")).contains("29 d"));
+    for line in [
+        "renew staging --owner ann",
+        "release staging --owner ann",
+        "acquire staging",
+    ] {
+        let output = run(&new, line);
+        assert!(output.status.success(), "{line}: {}", output_text(&output));
+    }
+}
+
+#[test]
 fn a_server_that_missed_a_rotation_says_what_to_do() {
     let mut cluster = Cluster::start(SERVERS);
     let key = cluster.key();

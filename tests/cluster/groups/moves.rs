@@ -113,8 +113,9 @@ fn bookings_freezes_rates_and_minimum_times_go_on_after_a_move() {
     let mut groups = Groups::home_only(&["--require-keys"]);
     for words in [
         "zone add lab",
-        "acquire staging --zone lab --ttl 1h --owner ann",
+        "acquire staging --zone lab --ttl 30d --owner ann",
         "write deploy/* --zone lab --taints freeze=week",
+        "taint deploy/* incident=fire --zone lab",
         "limit add calls --zone lab --group repo --max 1 --per 1h",
         "lock --zone lab --limits repo=web -- true",
         "lock cron --zone lab --at-least 1h -- true",
@@ -126,6 +127,10 @@ fn bookings_freezes_rates_and_minimum_times_go_on_after_a_move() {
     for (words, cause) in [
         ("acquire staging --zone lab --owner ann", "owner"),
         ("acquire deploy/prod --zone lab", "freeze"),
+        (
+            "acquire deploy/prod --zone lab --tolerates freeze=week",
+            "incident",
+        ),
         ("acquire --zone lab --limits repo=web", "calls"),
         ("acquire cron --zone lab", "held"),
     ] {
@@ -136,6 +141,14 @@ fn bookings_freezes_rates_and_minimum_times_go_on_after_a_move() {
             "{words}: {message}"
         );
     }
+    let booking = groups.operate(HOME, "ls staging --zone lab").0;
+    assert!(booking.contains("29 d"), "{booking}");
+    groups.operate(HOME, "renew staging --zone lab --ttl 30d --owner ann");
+    groups.operate(HOME, "taint deploy/* incident- --zone lab");
+    groups.operate(
+        HOME,
+        "acquire deploy/prod --zone lab --tolerates freeze=week",
+    );
     groups.operate(HOME, "release staging --zone lab --owner ann");
 }
 

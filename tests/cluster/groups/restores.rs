@@ -215,7 +215,14 @@ fn the_zone_of_a_forgotten_group_is_created_anew_with_higher_fences_or_restored_
     assert!(report.contains("created it anew"), "{report}");
     let refusal = groups.send(HOME, "POST /v1/zones/shop/locks/saved", &[]);
     assert!(refusal.body.contains("zone-closed"), "{refusal:?}");
+    groups.operate(HOME, "taint staging/* rebook=yes --zone shop");
     groups.operate(HOME, "zone shop state=open");
+    let refusal = groups.send(HOME, "POST /v1/zones/shop/locks/staging/1", &[]);
+    assert_eq!(refusal.json()["code"], "tainted");
+    groups.operate(
+        HOME,
+        "acquire staging/1 --zone shop --ttl 30d --owner ann --tolerates rebook=yes",
+    );
     assert!(groups.fence_of_new_lock(HOME, "shop", "saved") > old);
 
     groups.servers.iter_mut().for_each(Process::kill);
