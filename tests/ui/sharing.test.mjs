@@ -29,7 +29,7 @@ const row = (tableName, name, on = page) => table(tableName, on).getByRole("row"
 const lockPath = (lock) => `/v1/locks/${encodeURIComponent(lock)}`;
 const write = (lock, form) => server.ask("POST", `${lockPath(lock)}:write`, form);
 const freeze = (prefix, taints) => server.ask("POST", "/v1/locks:write", { prefix, taints });
-const expectCounts = (free, taken, broken) => page.locator(".figures", { hasText: new RegExp(`^Free ${free} +Taken ${taken} +Broken ${broken} *$`) }).waitFor();
+const expectCounts = (free, taken, tainted) => page.locator(".figures", { hasText: new RegExp(`^Free ${free} +Taken ${taken} +Tainted ${tainted} *$`) }).waitFor();
 
 /** Adds a user, and returns the headers of its requests. */
 async function addUser(name, ...rights) {
@@ -56,7 +56,7 @@ test("a booking shows its reason, user and owner, and is found by them", async (
   await row("Use for each value", "1 of 2 0 smoke test (user ann)").waitFor();
 });
 
-test("a pool shows its free, taken and broken devices, and follows their changes", async () => {
+test("a pool shows its free, taken and tainted devices, and follows their changes", async () => {
   await show("pools");
   await page.getByText("No lock has a label.").waitFor();
   for (const device of [1, 2, 3, 4]) await write(`dev/${device}`, { labels: "kind=android" });
@@ -70,14 +70,14 @@ test("a pool shows its free, taken and broken devices, and follows their changes
   await expectCounts(1, 2, 1);
   await row("Devices", /^dev\/1 free$/).waitFor();
   await row("Devices", /^dev\/2 taken debugging \(owner ann\) .*\d\d:\d\d:\d\d in [12] h$/).waitFor();
-  await row("Devices", "dev/3 broken broken=screen").waitFor();
+  await row("Devices", "dev/3 tainted broken=screen").waitFor();
 
   await write("dev/4", { taints: "broken=battery" });
-  await row("Devices", "dev/4 broken job-7 it is released broken=battery").waitFor();
+  await row("Devices", "dev/4 tainted job-7 it is released broken=battery").waitFor();
   await write("dev/3", { taints: "" });
   await expectCounts(2, 1, 1);
   await freeze("dev/", "moving=lab");
-  await row("Devices", "dev/1 broken moving=lab on dev/*").waitFor();
+  await row("Devices", "dev/1 tainted moving=lab on dev/*").waitFor();
   await freeze("dev/", "");
 
   await page.getByRole("link", { name: 'kind=ios 1 device' }).click();

@@ -123,6 +123,9 @@ pub(crate) struct LockArgs {
     pub(crate) at_least: Option<Duration>,
     #[command(flatten)]
     pub(crate) order: NewestArgs,
+    /// Exit with this code instead of 73 if --newest skips the run, such as 0.
+    #[arg(long, value_name = "N", requires = "newest")]
+    pub(crate) skip_code: Option<u8>,
     /// If this process dies or is cut off, free the lock after this time instead of the ttl. At least 2s.
     #[arg(long, value_name = "TIME", value_parser = parse_session_grace, conflicts_with = "expires", help_heading = ADVANCED)]
     pub(crate) grace: Option<Duration>,
@@ -185,6 +188,12 @@ impl RunArgs {
 pub(crate) struct AcquireCommandArgs {
     #[command(flatten)]
     pub(crate) acquire: AcquireArgs,
+    /// Fail at once if the lock is not free. This is the default.
+    #[arg(long = "try", conflicts_with = "wait")]
+    try_once: bool,
+    /// Print no notices or warnings.
+    #[arg(long, short)]
+    pub(crate) quiet: bool,
     /// Renew the lock in the background while this process lives, such as a CI job. Release it with the token.
     #[arg(long = "while", value_name = "PID", value_parser = parse_pid, conflicts_with_all = ["owner", "expires"])]
     pub(crate) while_pid: Option<Pid>,

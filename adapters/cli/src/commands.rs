@@ -10,11 +10,13 @@ use crate::commands::admin::{
 };
 use crate::commands::claim::{acquire, cancel, explain, release, renew};
 use crate::commands::inspect::{history, lock_events, ls, observe, queue, sessions, show};
+use crate::commands::write_metadata::edit_tags;
 use crate::output::exit::Exit;
 use clap::{Parser, Subcommand};
 use std::io::IsTerminal as _;
 use std::process::ExitCode;
 use std::sync::LazyLock;
+use tenure_client::TagEdit;
 use tenure_core::base::feature_level::Level;
 
 pub(crate) mod admin;
@@ -56,7 +58,8 @@ pub(crate) enum CliCommand {
     Serve(ServeArgs),
     /// Run a command under a lock, and stop it if the lock is lost.
     #[command(after_help = "\
-The command gets LOCK_NAME, LOCK_FENCE (the fencing token) and LOCK_TOKEN in its environment.
+The command gets LOCK_NAME, LOCK_FENCE (the fencing token) and LOCK_TOKEN in its environment,
+and in LOCK_NAMES the names of all its locks, one on each line.
 Exit status: that of the command; 73 if the lock is not available, 74 if it was lost, 124 if --wait passed.
 
 Examples:
@@ -91,8 +94,20 @@ If the lock has a ttl, `tenure revoke` is safer.")]
     Show(ShowArgs),
     /// Show whether `acquire` would succeed, wait or be refused.
     Explain(ExplainArgs),
-    /// Write a value, labels or taints on a lock.
+    /// Replace the value, all labels or all taints of a lock.
     Write(write_metadata::WriteArgs),
+    /// Set or remove labels, which put a lock into pools.
+    #[command(after_help = "Example:  tenure label dev/1 kind=android os=14 loaner-")]
+    Label(write_metadata::EditTagsArgs),
+    /// Set or remove taints, which keep claims from a lock.
+    #[command(after_help = "\
+Claims that name the lock and do not tolerate the taint are refused, also those that wait. Pools skip it. Holders stay.
+
+Examples:
+  tenure taint dev/1 broken=screen
+  tenure taint 'deploy/*' freeze='release week'   # all paths that begin with deploy/
+  tenure taint 'deploy/*' freeze-                 # remove that taint")]
+    Taint(write_metadata::EditTagsArgs),
     /// Accept a fencing token unless a higher one was accepted before.
     Gate(gate::GateArgs),
     /// Check whether a client still holds a lock; exit with 1 if not.
@@ -201,6 +216,8 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Show(words) => block_on_command(show::show_lock(&words))?,
         CliCommand::Ls(words) => block_on_command(ls::list_locks(&words))?,
         CliCommand::Write(words) => block_on_command(write_metadata::write_metadata(&words))?,
+        CliCommand::Label(words) => block_on_command(edit_tags(&words, TagEdit::labels))?,
+        CliCommand::Taint(words) => block_on_command(edit_tags(&words, TagEdit::taints))?,
         CliCommand::Gate(words) => block_on_command(gate::check_fence_at_gate(&words))?,
         CliCommand::Verify(words) => block_on_command(verify::verify(&words))?,
         CliCommand::Observe(words) => block_on_command(observe::observe_leader(&words))?,

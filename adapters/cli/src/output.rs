@@ -1,5 +1,6 @@
 //! What the program prints, and its exit codes.
 
+pub(crate) mod blockers;
 pub(crate) mod client_errors;
 pub(crate) mod csv;
 pub(crate) mod dry_run;

@@ -18,8 +18,8 @@ const TIPS: [(&str, &str, &str); 20] = [
     ("", "locks ps", "`tenure ls` lists the locks"),
     (
         "",
-        "put set label taint",
-        "`tenure write` writes a value, labels or taints on a lock",
+        "put set tag untaint cordon uncordon freeze",
+        "`tenure write` writes a value on a lock; `tenure label` and `tenure taint` set and remove pairs",
     ),
     (
         "",
@@ -85,7 +85,7 @@ const TIPS: [(&str, &str, &str); 20] = [
 
 /// Options that users know from `flock`, `consul lock` and `etcdctl lock`, and what a claim takes instead.
 const CLAIM_OPTION_TIPS: [(&str, &str); 7] = [
-    ("--timeout", "`--wait TIME` limits the wait for the lock"),
+    ("--timeout", WAIT),
     (
         "-n --nb --nonblock --nonblocking --no-wait --nowait",
         "`--wait 0s` fails at once if the lock is held, and `--permits 1/N` allows N holders",
@@ -106,6 +106,7 @@ const CLAIM_OPTION_TIPS: [(&str, &str); 7] = [
     ),
 ];
 
+const WAIT: &str = "`--wait TIME` limits the wait for the lock";
 const UNLOCK: &str = "`tenure release` releases your own lock; `tenure revoke` and `tenure force-unlock` take one from its holder";
 const RESTORE: &str = "a new server starts from a backup: see `--restore` in `tenure serve --help`";
 
@@ -119,6 +120,11 @@ pub(crate) fn all_hint_texts() -> impl Iterator<Item = String> {
 /// Adds a hint to the error for the arguments `typed`, if there is one.
 pub(crate) fn add_hint(mut error: Error, typed: &[OsString]) -> Error {
     hide_secrets(&mut error);
+    // After `--`, a mistaken option would become the name of a lock.
+    let tips = error.get(ContextKind::Suggested);
+    if tips.is_some_and(|it| it.to_string().contains("as a value")) {
+        error.remove(ContextKind::Suggested);
+    }
     if let Some(hint) = find_hint_for_error(&error, typed) {
         error.remove(ContextKind::SuggestedSubcommand);
         // The usage would show the suggested option too.
@@ -165,6 +171,11 @@ fn find_hint_for_error(error: &Error, typed: &[OsString]) -> Option<&'static str
         }
         (ErrorKind::MissingRequiredArgument, _) => {
             let missing = error.get(ContextKind::InvalidArg)?.to_string();
+            if matches!(first, "release" | "renew") && missing.contains("--token") {
+                return Some(
+                    "if the lock was taken with an owner, `--owner NAME` replaces the token",
+                );
+            }
             let hint = match (first, typed.get(1).and_then(|word| word.to_str())) {
                 ("work", _) => "put `--` before the command: tenure work deploys -- ./apply.sh",
                 (_, Some("ls" | "list")) => "`tenure ls` lists the locks",
@@ -182,8 +193,21 @@ fn find_hint_for_error(error: &Error, typed: &[OsString]) -> Option<&'static str
             {
                 return Some(tip);
             }
-            let is_pair = unknown.contains('=') && !unknown.starts_with('-');
-            is_pair.then_some("separate pairs by commas, without spaces: repo=web,user=ann")
+            match (first, &*unknown) {
+                ("lock", "--owner") => Some(
+                    "`tenure acquire NAME --owner OWNER` books a lock, and `--holder TEXT` names a holder",
+                ),
+                ("acquire", "--at-least") => Some("give `--at-least` to `tenure release`"),
+                ("renew", "--expires") => Some("`--ttl TIME` extends a lock that has a ttl"),
+                (_, "--json") => Some("commands that print tables take `-o json`"),
+                _ => (unknown.contains('=') && !unknown.starts_with('-'))
+                    .then_some("separate pairs by commas, without spaces: repo=web,user=ann"),
+            }
+        }
+        // Consul's `-timeout` is read as `-t imeout`.
+        (ErrorKind::ValueValidation, _) => {
+            let value = error.get(ContextKind::InvalidValue)?.to_string();
+            value.starts_with("imeout").then_some(WAIT)
         }
         _ => None,
     }

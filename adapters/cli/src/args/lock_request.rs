@@ -6,10 +6,11 @@ use super::parsers::{
 };
 use super::{Ttl, pairs_parser, selector_parser, tags_parser};
 use crate::args::holder_name;
+use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};
 use std::time::Duration;
 use tenure_client::{Fence, Key, Mode, Part, Selector, Tags};
-use tenure_core::base::limits::PERMITS_MAX;
+use tenure_core::base::limits::{CLAIM_KEYS_MAX, PERMITS_MAX};
 use tenure_core::base::token::{PrivateKey, TokenText};
 
 /// The heading in the help for options that few users need.
@@ -19,14 +20,19 @@ pub(crate) const ADVANCED: &str = "Advanced";
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("of_names").args(["shared", "mode", "permits", "overlap"]).multiple(true).requires("locks"))]
 #[command(group = ArgGroup::new("locks").args(["names", "labels"]).multiple(true))]
+#[command(group = ArgGroup::new("pool").args(["labels", "or"]).multiple(true))]
 pub(crate) struct ClaimArgs {
     /// Name of the lock, such as deploy/prod or '{env="prod", shard=5u8}'. With several names, all locks are taken together or not at all.
     #[arg(value_name = "NAME", required_unless_present_any = ["limits", "labels"], value_parser = parse_lock_name)]
     pub(crate) names: Vec<Key>,
-    /// Take any free lock with matching labels, such as kind=android, instead of a named one. See `tenure write`.
+    /// Take any free lock with matching labels, such as kind=android, instead of a named one. See `tenure label`.
     #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "labels",
           conflicts_with_all = ["names", "limits", "or", "and", "overlap", "permits", "value"])]
     pub(crate) labels: Option<Selector>,
+    /// Take N of the locks of --labels or --or at once, instead of one.
+    #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "pool",
+          value_parser = RangedU64ValueParser::<u8>::new().range(1..=CLAIM_KEYS_MAX as u64))]
+    pub(crate) count: u8,
     /// Take a permit of each limit that applies to these pairs, such as repo=web,user=ann. See `tenure limit`.
     #[arg(long, value_name = "PAIRS", value_parser = pairs_parser(), overrides_with = "limits", conflicts_with = "or")]
     pub(crate) limits: Option<Key>,
@@ -34,7 +40,7 @@ pub(crate) struct ClaimArgs {
     #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "limits",
           value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)), help_heading = ADVANCED)]
     pub(crate) limit_permits: u32,
-    /// The lock expires unless it is renewed within this time, such as 30s or 5m. With `none` it never expires.
+    /// The lock expires unless it is renewed within this time, such as 30s or 8h; at most 30d. With `none` it never expires.
     #[arg(long, short = 't', value_name = "TIME", default_value = "30s", value_parser = parse_ttl)]
     pub(crate) ttl: Ttl,
     #[command(flatten)]
@@ -70,6 +76,14 @@ pub(crate) struct ClaimArgs {
     /// Make the token valid only together with this Ed25519 private key (`openssl genpkey -algorithm ed25519`).
     #[arg(long, value_name = "FILE", value_parser = read_private_key, help_heading = ADVANCED)]
     pub(crate) key: Option<PrivateKey>,
+}
+
+impl ClaimArgs {
+    /// All locks that the claim names. One for a pool names none.
+    pub(crate) fn named_locks(&self) -> Vec<&Key> {
+        let additional = self.and.iter().map(|part| &part.key);
+        Vec::from_iter(self.names.iter().chain(&self.or).chain(additional))
+    }
 }
 
 /// The option that skips a run if a newer one has begun.

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_client::{Key, Mode, Part, SessionId};
 use tenure_core::base::limits::{
-    GRACE_MS_MIN, PERMITS_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
+    GRACE_MS_MIN, LEASE_MS_MAX, PERMITS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::base::token::{PrivateKey, TokenText};
 use tenure_core::base::value_parsers::{
@@ -46,10 +46,11 @@ pub(crate) fn parse_ttl(text: &str) -> Result<Ttl, String> {
     if is_unbounded_keyword(text) {
         return Ok(Ttl::None);
     }
-    let (ttl, hours) = (parse_duration(text)?, TTL_MS_MAX / HOUR_MS);
+    let ttl = parse_duration(text)?;
+    let days = LEASE_MS_MAX / (24 * HOUR_MS);
     match to_millis(ttl) {
-        TTL_MS_MIN..=TTL_MS_MAX => Ok(Ttl::Lease(ttl)),
-        _ => Err(format!("expected {TTL_MS_MIN}ms to {hours}h, or none")),
+        TTL_MS_MIN..=LEASE_MS_MAX => Ok(Ttl::Lease(ttl)),
+        _ => Err(format!("expected {TTL_MS_MIN}ms to {days}d, or none")),
     }
 }
 
@@ -271,7 +272,7 @@ mod tests {
             assert!(error.contains(hint), "{error}");
         }
         assert_eq!(parse_ttl("none"), Ok(Ttl::None));
-        assert!(parse_ttl("499ms").is_err() && parse_ttl("25h").is_err());
+        assert!(parse_ttl("499ms").is_err() && parse_ttl("721h").is_err());
         assert_eq!(parse_wait_timeout("24h"), seconds(86_400));
         assert_eq!(parse_wait_timeout("Unlimited"), seconds(86_400));
         assert_eq!(

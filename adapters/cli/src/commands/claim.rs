@@ -6,7 +6,6 @@ pub(crate) mod enclosing_locks;
 pub(crate) mod explain;
 mod grant_proof;
 pub(crate) mod newest;
-mod pool;
 pub(crate) mod release;
 pub(crate) mod renew;
 pub(crate) mod taint_notice;

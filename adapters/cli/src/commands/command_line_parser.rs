@@ -12,7 +12,7 @@ pub(crate) mod typed_line;
 const GROUPS: [(&str, &str); 8] = [
     (
         "Take locks",
-        "lock acquire release renew cancel resize write",
+        "lock acquire release renew cancel resize label taint write",
     ),
     (
         "Inspect locks",

@@ -56,7 +56,7 @@ Example:
         /// Name of the limit.
         #[arg(value_name = "LIMIT", value_parser = parse_short_name)]
         limit: String,
-        /// Pairs of the claims for which the override counts instead of the limit.
+        /// Pairs of the claims for which the override counts instead of the limit. A rate also stays in force beside a stricter override.
         #[arg(value_name = "PAIRS", value_parser = group_parser())]
         pairs: Group,
         /// Name of the override. Default: made of its values.
@@ -381,6 +381,7 @@ impl ApplicableLimits {
     /// The names of the overrides that count instead of a limit.
     fn override_names<'a>(&'a self, limit: &'a LimitView) -> impl Iterator<Item = &'a str> {
         let names = self.0.iter().map(|other| other.name.as_str());
+        let names = names.filter(|_| limit.is_replaced);
         names.filter(|name| name.split_once('/').is_some_and(|(of, _)| of == limit.name))
     }
 }

@@ -21,7 +21,7 @@
 
 use crate::args::{LockArgs, WorkArgs};
 use crate::commands::claim::enclosing_locks;
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
 use clap::{ArgMatches, Args as _};
 use ipc_messages::RunMode;
 use std::ffi::OsString;
@@ -63,7 +63,11 @@ pub(crate) async fn run(lock: &LockArgs) -> Result<u8, Exit> {
     }
     let leave_running = lock.leave_running;
     let mut wrapper = Wrapper::new(&lock.run, RunMode::Lock { leave_running })?;
-    wrapper.run().await?.exit_code()
+    let result = wrapper.run().await?;
+    match result.exit_code()? {
+        code if result.is_skipped(code) => Ok(lock.skip_code.unwrap_or(Code::NotAcquired as u8)),
+        code => Ok(code),
+    }
 }
 
 /// Runs the command for the items of a work queue. Returns the exit status.

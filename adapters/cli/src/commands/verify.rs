@@ -1,16 +1,19 @@
 //! `verify`: checks for a storage system whether a grant is still valid.
 
-use crate::args::{
-    ServiceArgs, ServiceOutputArgs, parse_lock_name, parse_number, parse_owner, parse_token,
-};
+use crate::args::{ServiceOutputArgs, parse_lock_name, parse_number, parse_owner, parse_token};
 use crate::connect::http::{self, percent_encode};
+use crate::connect::native_client::{await_with_slow_notice, connect_client};
+use crate::connect::probe;
+use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
+use crate::output::lock_fields::add_mode_to_json;
 use crate::output::print::{OutputFormat, print_line};
 use crate::output::response_reader::{safe_json_text, str_or_empty};
+use crate::output::text::utf8_lossy;
 use clap::Args;
-use serde_json::Value;
-use tenure_client::{Key, codes};
+use serde_json::{Value, json};
+use tenure_client::{Fence, Key, Proof, Verify, codes};
 use tenure_core::base::token::TokenText;
 
 /// The arguments of `verify`.
@@ -32,21 +35,22 @@ pub(crate) struct VerifyArgs {
     /// Print a signed receipt, for a system that cannot reach the servers.
     #[arg(long, requires = "token", conflicts_with = "fence")]
     receipt: bool,
+    /// Also exit with 1 if an operator has revoked the lock, and it has not ended yet.
+    #[arg(long)]
+    unless_revoked: bool,
     #[command(flatten)]
     view: ServiceOutputArgs,
 }
 
 /// Fails with exit code 1 if the grant does not hold.
 pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
-    let grant = match (&verify.owner, verify.fence, &verify.token) {
-        (Some(owner), _, _) => ("owner", owner.clone()),
-        (None, None, Some(token)) => ("token", token.to_string()),
-        (None, fence, _) => ("fence", fence.unwrap_or_default().to_string()),
+    let verdict = match &*find_http_addresses(verify).await? {
+        [] => await_with_slow_notice(request_native_verdict(verify)).await?,
+        addresses => request_http_verdict(verify, addresses).await?,
     };
-    let mut form = vec![(grant.0, grant.1.as_str())];
-    form.extend(verify.receipt.then_some(("receipt", "true")));
-    let verdict = request_verdict(&verify.view.service, &verify.name, &form).await?;
-    match (verdict["held"] == true, verify.view.output) {
+    let revoked_ms = verdict["revoked_ms"].as_u64();
+    let is_valid = verdict["held"] == true && !(verify.unless_revoked && revoked_ms.is_some());
+    match (is_valid, verify.view.output) {
         (_, OutputFormat::Json) => print_line(&verdict)?,
         (true, OutputFormat::Table) if verify.receipt => {
             print_line(str_or_empty(&verdict["receipt"]))?
@@ -54,7 +58,16 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
         (true, OutputFormat::Table) => print_line(format_held_grant(&verdict))?,
         (false, OutputFormat::Table) => {}
     }
-    if verdict["held"] == true {
+    if let Some(left) = revoked_ms.map(format_duration) {
+        let name = &verify.name;
+        let message =
+            format!("an operator revoked {name}, which ends in {left}: begin no further work");
+        if !is_valid {
+            return Err(Exit::refused(message));
+        }
+        eprintln!("tenure: warning: {message}");
+    }
+    if is_valid {
         return Ok(());
     }
     let now = match verdict["highest_fence"].as_u64() {
@@ -69,22 +82,74 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
     Err(Exit::refused(message))
 }
 
+/// The addresses for HTTP, if only that serves: for a receipt, or behind a proxy without a native port.
+async fn find_http_addresses(verify: &VerifyArgs) -> Result<Vec<String>, Exit> {
+    if verify.receipt {
+        return http::discover_addresses(&verify.view.service).await;
+    }
+    let mut answers = probe::probe_until_answer(&verify.view.service.endpoints()).await;
+    let has_native = answers.iter().any(|one| one.answer.is_ok());
+    answers.retain(|one| one.is_http && !has_native);
+    Ok(answers.into_iter().map(|one| one.endpoint).collect())
+}
+
+/// Returns the same document and exit codes as HTTP.
+async fn request_native_verdict(verify: &VerifyArgs) -> Result<Value, Exit> {
+    let client = connect_client(&verify.view.service)?;
+    let name = verify.name.clone();
+    let grant = match (&verify.owner, verify.fence, verify.token) {
+        (Some(owner), _, _) => {
+            let proof = client.find_owned(name.clone(), owner).await?;
+            Verify::fence(name, proof.map(|it| it.fence).unwrap_or_default())
+        }
+        (None, None, Some(token)) => Proof::by_text(name, token).into(),
+        (None, fence, _) => Verify::fence(name, Fence::new(fence.unwrap_or_default())),
+    };
+    let verdict = match client.verify(grant).await {
+        Err(error) if error.is(codes::BAD_PROOF) => {
+            return Err(Exit::new(Code::NotPermitted, error));
+        }
+        seen => seen?.value,
+    };
+    let mut json = json!({
+        "lock": verdict.key.to_string(),
+        "fence": verdict.fence.get(),
+        "held": verdict.held.is_some(),
+    });
+    if let Some(held) = &verdict.held {
+        json["holder"] = utf8_lossy(&held.holder).into();
+        json = add_mode_to_json(json, held.mode);
+        json["remaining_ms"] = held.remaining_ms.into();
+        if let Some(left) = held.revoked_ms {
+            json["revoked_ms"] = left.into();
+        }
+    }
+    json["highest_fence"] = verdict.highest.map(Fence::get).into();
+    Ok(json)
+}
+
 /// Sends the name in the query, since a proxy may rewrite a path. Servers before version 0.4.0 take it
 /// only in the path.
-async fn request_verdict(
-    service: &ServiceArgs,
-    name: &Key,
-    form: &[(&str, &str)],
-) -> Result<Value, Exit> {
-    let name = name.to_string();
+async fn request_http_verdict(verify: &VerifyArgs, addresses: &[String]) -> Result<Value, Exit> {
+    let grant = match (&verify.owner, verify.fence, &verify.token) {
+        (Some(owner), _, _) => ("owner", owner.clone()),
+        (None, None, Some(token)) => ("token", token.to_string()),
+        (None, fence, _) => ("fence", fence.unwrap_or_default().to_string()),
+    };
+    let mut form = vec![(grant.0, grant.1.as_str())];
+    form.extend(verify.receipt.then_some(("receipt", "true")));
+    let service = &verify.view.service;
+    let post =
+        async |path: &str| http::post_to_any(addresses, service.timeout(), path, &form).await;
+    let name = verify.name.to_string();
     let escaped = percent_encode(&name);
     let locks = http::zone_path(service, "locks").await;
     let refusal = format!("({})", codes::UNKNOWN_FIELD.name);
-    match http::post(service, &format!("{locks}/-:verify?name={escaped}"), form).await {
+    match post(&format!("{locks}/-:verify?name={escaped}")).await {
         Err(exit) if exit.message.ends_with(&refusal) => {}
         verdict => return verdict,
     }
-    let verdict = http::post(service, &format!("{locks}/{escaped}:verify"), form).await?;
+    let verdict = post(&format!("{locks}/{escaped}:verify")).await?;
     let separators = |name: &str| name.matches(['/', '.']).count();
     match separators(str_or_empty(&verdict["lock"])) < separators(&name) {
         false => Ok(verdict),

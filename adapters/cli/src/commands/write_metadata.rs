@@ -1,4 +1,4 @@
-//! `write`: writes a value, labels or taints on a lock.
+//! `write`, `label` and `taint`: change the value, labels or taints of a lock.
 
 use crate::args::{DryRunArgs, ServiceArgs, parse_lock_name, parse_number, tags_parser};
 use crate::commands::claim::explain::print_dry_run;
@@ -7,9 +7,10 @@ use crate::connect::native_client::connect_client;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::{format_lock_name, format_prefix};
-use crate::output::print::{OutputFormat, print_line};
+use crate::output::print::{OutputFormat, print_line, print_lines};
+use crate::output::text::join_with;
 use clap::Args;
-use tenure_client::{Client, ClientRequest, Key, LockView, Tags, Version};
+use tenure_client::{Client, ClientRequest, Key, LockView, TagEdit, Tags, Value, Version};
 use tenure_server::console::shell_quote;
 
 /// The arguments of `write`.
@@ -22,10 +23,10 @@ pub(crate) struct WriteArgs {
     /// Text for other clients; '' removes it.
     #[arg(long, value_name = "TEXT")]
     value: Option<String>,
-    /// Labels for searches (`tenure ls --labels`), such as kind=gpu; '' removes them.
+    /// Replace all labels by these, such as kind=gpu; '' removes them. `tenure label` changes single ones.
     #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "labels")]
     labels: Option<Tags>,
-    /// Taints that a claim must tolerate, such as broken=disk; '' removes them.
+    /// Replace all taints by these, such as broken=disk; '' removes them. `tenure taint` changes single ones.
     #[arg(long, value_name = "PAIRS", value_parser = tags_parser(), overrides_with = "taints")]
     taints: Option<Tags>,
     /// Write only if the lock's data has this version, from `tenure show -o json`. 0 means that it has no data.
@@ -37,6 +38,42 @@ pub(crate) struct WriteArgs {
     service: ServiceArgs,
 }
 
+/// The arguments of `label` and `taint`.
+#[derive(Debug, Args)]
+pub(crate) struct EditTagsArgs {
+    /// Name of the lock; it need not be held.
+    #[arg(value_name = "NAME", value_parser = parse_target)]
+    name: WriteTarget,
+    /// KEY=VALUE sets a pair, and KEY- removes it. Other pairs stay.
+    #[arg(value_name = "CHANGE", required = true, value_parser = parse_change)]
+    changes: Vec<TagChange>,
+    #[command(flatten)]
+    trial: DryRunArgs,
+    #[command(flatten)]
+    service: ServiceArgs,
+}
+
+#[derive(Clone, Debug)]
+enum TagChange {
+    Set(Tags),
+    Remove(String),
+}
+
+fn parse_change(text: &str) -> Result<TagChange, String> {
+    if let Some(name) = text.strip_suffix('-').filter(|it| !it.contains(['=', ','])) {
+        return Ok(TagChange::Remove(name.to_owned()));
+    }
+    let tags = Tags::from_text(text).or_else(|error| match text.split_once('=') {
+        // The shell has removed the quotes of `freeze="release week"`.
+        Some((name, value)) if value.trim().contains(' ') && !value.contains(['=', '"']) => {
+            Tags::from_text(&format!("{name}={}", serde_json::Value::from(value)))
+        }
+        _ => Err(error),
+    });
+    let explain = |error| format!("{error}. Write os=14 to set a pair, and os- to remove it");
+    tags.map(TagChange::Set).map_err(explain)
+}
+
 /// The name that is written on.
 #[derive(Clone, Debug)]
 pub(crate) struct WriteTarget {
@@ -45,6 +82,19 @@ pub(crate) struct WriteTarget {
     pub(crate) prefix: Option<String>,
     /// Whether that has another `*` outside of quotes, as in a pattern of the shell.
     has_inner_star: bool,
+}
+
+impl WriteTarget {
+    /// The key of the prefix if the name is one, and otherwise that of the lock.
+    fn prefix_or_lock(&self) -> Result<Key, Exit> {
+        match &self.prefix {
+            None => Ok(self.lock.clone()),
+            Some(_) if self.has_inner_star => Err(Exit::usage(
+                "a prefix has one `*`, at its end; put a beginning with another one in double quotes",
+            )),
+            Some(prefix) => Key::for_path_prefix(prefix).map_err(Exit::usage),
+        }
+    }
 }
 
 fn parse_target(text: &str) -> Result<WriteTarget, String> {
@@ -72,15 +122,11 @@ async fn taint_prefix(write: &WriteArgs, prefix: &str, taints: &Tags) -> Result<
             "{pattern} is a prefix, which has only taints; for the one lock of this name, write '{quoted}'"
         )));
     }
-    if write.name.has_inner_star {
-        let message =
-            "a prefix has one `*`, at its end; put a beginning with another one in double quotes";
-        return Err(Exit::usage(message));
-    }
+    let key = write.name.prefix_or_lock()?;
     let client = connect_client(&write.service)?;
     if write.trial.explain {
         let request = ClientRequest::TaintPrefix {
-            prefix: Key::for_path_prefix(prefix).map_err(Exit::usage)?,
+            prefix: key,
             taints: taints.clone(),
         };
         return print_dry_run(&client, request, OutputFormat::Table).await;
@@ -90,7 +136,26 @@ async fn taint_prefix(write: &WriteArgs, prefix: &str, taints: &Tags) -> Result<
     if taints.is_empty() {
         warn_of_tainted_namesake(&client, &write.name.lock).await;
     }
-    print_line(describe_prefix_change(prefix, taints, &before).join("\n"))
+    let own = before.iter().find(|view| view.key == key);
+    let old = own.and_then(|view| view.card.as_ref());
+    let old = old.map(|it| it.taints.clone()).unwrap_or_default();
+    print_line(match (taints.is_empty(), old.is_empty()) {
+        (true, false) => format!("Removed the taints of {pattern}."),
+        (true, true) => format!("{pattern} had no taints."),
+        (false, _) => format!(
+            "Tainted {pattern}: only claims that tolerate {} are granted. Present holders stay.",
+            format_tags(taints)
+        ),
+    })?;
+    report_lost_pairs("taint", &old, Some(taints));
+    for view in &before {
+        if view.key != key {
+            print_other_prefix(view, taints)?;
+        } else if !taints.is_empty() && !taints.tolerate(old.as_bytes()) {
+            print_line(format!("This replaces its taints {}.", format_tags(&old)))?;
+        }
+    }
+    Ok(())
 }
 
 /// Warns if the one lock whose name ends with `*` has taints, which a write on the prefix leaves.
@@ -99,51 +164,60 @@ async fn warn_of_tainted_namesake(client: &Client, lock: &Key) {
     let card = seen.and_then(|seen| seen.value.card);
     if let Some(card) = card.filter(|it| !it.taints.is_empty()) {
         let name = lock.in_quotes();
+        let removal = |pair: (String, Value)| shell_quote::quote(pair.0 + "-");
         eprintln!(
-            "tenure: warning: the one lock named {name} stays tainted with {}; to remove that: tenure write {} --taints ''",
-            terminal_safe_text(card.taints.to_string()),
-            shell_quote::quote(&name)
+            "tenure: warning: the one lock named {name} stays tainted with {}; to remove that: tenure taint {} {}",
+            format_tags(&card.taints),
+            shell_quote::quote(&name),
+            join_with(card.taints.pairs().into_iter().map(removal), " ")
         );
     }
 }
 
-/// What a write of the taints of a prefix has changed, and which overlapping prefixes stay tainted.
-fn describe_prefix_change(prefix: &str, taints: &Tags, before: &[LockView]) -> Vec<String> {
-    let shown = |tags: &Tags| terminal_safe_text(tags.to_string());
-    let pattern = format_prefix(prefix);
-    let mut lines = Vec::new();
-    let mut had_taints = false;
-    for view in before {
-        let old = view.card.as_ref().map(|it| &it.taints);
-        let Some(old) = old.filter(|it| !it.is_empty()) else {
-            continue;
-        };
-        if view.key.path_prefix().as_deref() == Some(prefix) {
-            had_taints = true;
-            if !taints.is_empty() && !taints.tolerate(old.as_bytes()) {
-                lines.push(format!("This replaces its taints {}.", shown(old)));
-            }
-            continue;
-        }
-        let other = format_lock_name(&view.key);
-        lines.push(format!("{other} stays tainted with {}.", shown(old)));
-        if let Some(name) = name_with_two_values(taints, old) {
-            let name = terminal_safe_text(name);
-            lines.push(format!(
-                "No claim can tolerate both values of {name}: to let a hotfix pass, give one taint another name."
-            ));
-        }
-    }
-    let result = match (taints.is_empty(), had_taints) {
-        (true, true) => format!("Removed the taints of {pattern}."),
-        (true, false) => format!("{pattern} had no taints."),
-        (false, _) => format!(
-            "Tainted {pattern}: only claims that tolerate {} are granted. Present holders stay.",
-            shown(taints)
-        ),
+/// Prints the taints of a prefix that overlaps one with `taints`.
+fn print_other_prefix(view: &LockView, taints: &Tags) -> Result<(), Exit> {
+    let Some(card) = view.card.as_ref().filter(|it| !it.taints.is_empty()) else {
+        return Ok(());
     };
-    lines.insert(0, result);
-    lines
+    let other = format_lock_name(&view.key);
+    let shown = format_tags(&card.taints);
+    print_line(format!("{other} stays tainted with {shown}."))?;
+    let name = name_with_two_values(taints, &card.taints).map(terminal_safe_text);
+    print_lines(name.map(|name| format!(
+        "No claim can tolerate both values of {name}: to let a hotfix pass, give one taint another name."
+    )))
+}
+
+fn format_tags(tags: &Tags) -> String {
+    terminal_safe_text(tags.to_string())
+}
+
+fn to_tags(pairs: &[(String, Value)]) -> Result<Tags, Exit> {
+    let pairs = pairs.iter().map(|(name, value)| (&**name, value.clone()));
+    Tags::of(&Vec::from_iter(pairs)).map_err(Exit::usage)
+}
+
+fn has_name(tags: &Tags, name: &str) -> bool {
+    tags.pairs().iter().any(|pair| pair.0 == name)
+}
+
+/// Which of the old pairs were replaced, and which were removed.
+fn describe_lost_pairs(old: &Tags, new: &Tags) -> impl Iterator<Item = String> {
+    let kept = new.pairs();
+    let lost = old.pairs().into_iter().filter(|it| !kept.contains(it));
+    let (replaced, removed): (Vec<_>, Vec<_>) = lost.partition(|it| has_name(new, &it.0));
+    let lists = [("replaced", replaced), ("removed", removed)];
+    lists.into_iter().filter_map(|(verb, pairs)| {
+        let tags = to_tags(&pairs).ok().filter(|it| !it.is_empty())?;
+        Some(format!("{verb} {}", format_tags(&tags)))
+    })
+}
+
+fn report_lost_pairs(noun: &str, old: &Tags, new: Option<&Tags>) {
+    let lost = join_with(describe_lost_pairs(old, new.unwrap_or(old)), " and ");
+    if !lost.is_empty() {
+        eprintln!("tenure: --{noun}s {lost}; `tenure {noun}` changes single {noun}s");
+    }
 }
 
 fn name_with_two_values(one: &Tags, other: &Tags) -> Option<String> {
@@ -174,8 +248,69 @@ pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {
         )
         .await;
     }
-    match client.write(request).await?.get() {
+    let before = match write.labels.is_some() || write.taints.is_some() {
+        true => client.inspect(write.name.lock.clone()).await,
+        false => return print_version(client.write(request).await?),
+    };
+    let before = match before {
+        Err(error) if error.is_no_service() => return Err(error.into()),
+        seen => seen.ok().and_then(|seen| seen.value.card), // the write reports a refusal
+    };
+    let version = client.write(request).await?;
+    if let Some(old) = before {
+        report_lost_pairs("label", &old.labels, write.labels.as_ref());
+        report_lost_pairs("taint", &old.taints, write.taints.as_ref());
+    }
+    print_version(version)
+}
+
+fn print_version(version: Version) -> Result<(), Exit> {
+    match version.get() {
         0 => print_line("Removed: nothing is written on the lock."),
         version => print_line(format!("Written: version {version}.")),
     }
+}
+
+/// Runs `label` or `taint`.
+pub(crate) async fn edit_tags(
+    args: &EditTagsArgs,
+    new_edit: fn(Key, Tags) -> TagEdit,
+) -> Result<(), Exit> {
+    let mut set = Vec::new();
+    let mut removed = Vec::new();
+    for change in &args.changes {
+        match change {
+            TagChange::Set(tags) => set.extend(tags.pairs()),
+            TagChange::Remove(name) => removed.push(name),
+        }
+    }
+    let key = args.name.prefix_or_lock()?;
+    let edit = new_edit(key.clone(), to_tags(&set)?).removing(&removed);
+    let edit = edit.map_err(Exit::usage)?;
+    let noun = if edit.is_of_taints() {
+        "taint"
+    } else {
+        "label"
+    };
+    let client = connect_client(&args.service)?;
+    if args.trial.explain {
+        return print_dry_run(&client, ClientRequest::edit_tags(edit), OutputFormat::Table).await;
+    }
+    let edited = client.edit_tags(edit).await?;
+    let target = format_lock_name(&key);
+    print_line(format!("{target}   {noun}s {}", format_tags(&edited.new)))?;
+    print_lines(describe_lost_pairs(&edited.old, &edited.new).map(|it| format!("  {it}")))?;
+    for name in removed.iter().filter(|it| !has_name(&edited.old, it)) {
+        let name = terminal_safe_text(name);
+        eprintln!("tenure: warning: {target} had no {noun} {name}");
+    }
+    if let Some(prefix) = &args.name.prefix {
+        warn_of_tainted_namesake(&client, &args.name.lock).await;
+        // The change is made, so a read that fails is no error.
+        let prefixes = tainted_prefixes::find_overlapping(&client, prefix, false).await;
+        for view in prefixes.iter().flatten().filter(|view| view.key != key) {
+            print_other_prefix(view, &edited.new)?;
+        }
+    }
+    Ok(())
 }

@@ -67,12 +67,26 @@ pub(crate) async fn post(
     path: &str,
     form: &[(&str, &str)],
 ) -> Result<Value, Exit> {
+    let until = clock::now().plus(service.timeout());
+    let addresses = discover_addresses(service).await?;
+    post_to_any(&addresses, until.since(clock::now()), path, form).await
+}
+
+/// Posts a form to one of these servers that answers, within `timeout`.
+pub(crate) async fn post_to_any(
+    addresses: &[String],
+    timeout: Duration,
+    path: &str,
+    form: &[(&str, &str)],
+) -> Result<Value, Exit> {
     let post = HttpRequest {
         method: "POST",
         form,
         ..HttpRequest::get(path)
     };
-    send_request(service, &post).await
+    let until = clock::now().plus(timeout);
+    let addresses = sort_responsive_first(credentials::dialer(), addresses, until).await;
+    send_with_failover(credentials::dialer(), &addresses, until, &post).await
 }
 
 /// Reads a resource from the first of these servers that serves it, within `timeout`.

@@ -17,22 +17,23 @@ pub(crate) async fn find_loss_reason(client: &Client, key: Key, fence: Fence) ->
         Err(error) => return Some(format!("the reason is unknown ({error})")),
     };
     let events = page.transitions.iter().rev();
+    let mut reason = "the servers no longer have the reason";
     for event in events.filter(|event| event.claim == Claim::Grant(fence)) {
         let cause = event.cause.as_ref().map(format_event_cause);
         let cause = cause.map_or_else(String::new, |cause| format!(" by {cause}"));
         match event.what {
             LockEventKind::Released | LockEventKind::Replaced => return None,
-            LockEventKind::Expired => return Some("it expired".to_owned()),
+            LockEventKind::Expired => reason = "it expired",
+            LockEventKind::Revoked => return Some(format!("it was revoked{cause}")),
             LockEventKind::Forced => return Some(format!("it was taken{cause}")),
             LockEventKind::Killed => return Some(format!("its session was ended{cause}")),
             LockEventKind::Waits
             | LockEventKind::Left
             | LockEventKind::Granted
             | LockEventKind::Converted
-            | LockEventKind::Revoked
             | LockEventKind::Freed
             | LockEventKind::Written => {}
         }
     }
-    Some("the servers no longer have the reason".to_owned())
+    Some(reason.to_owned())
 }

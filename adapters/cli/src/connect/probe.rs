@@ -260,7 +260,7 @@ fn format_endpoint_failures(endpoints: &[String], answers: &[EndpointAnswer]) ->
                 "Check that the servers run, and that the addresses are right (--endpoints, TENURE_ENDPOINTS, `tenure login` or /etc/tenure/client.toml)"
             }
             false => {
-                "Set --endpoints or TENURE_ENDPOINTS to the address of a server, or start one: tenure serve --dev"
+                "Set --endpoints or TENURE_ENDPOINTS to the address of a server. On a server, add --root PATH with its data directory. To try Tenure out, start one: tenure serve --dev"
             }
         };
         return format!("no server listens at {endpoints}. {advice}");

@@ -1,14 +1,19 @@
 //! Turns the errors of the Rust client into messages and exit codes.
 
+use crate::args::ClaimArgs;
+use crate::output::blockers::describe_blockers;
 use crate::output::duration::{format_duration_rounded_up, to_millis};
 use crate::output::exit::{Code, Exit};
-use crate::output::lock_fields::format_holders;
 use crate::output::suggested_commands;
-use tenure_client::{Error, Failed, codes};
+use tenure_client::{Client, Error, Failed, codes};
 
 /// The error for a lock that was not acquired, with its holders.
-pub(crate) fn not_acquired_error(error: &Error) -> Exit {
-    let mut exit = error_with_holders(error);
+pub(crate) async fn not_acquired_error(
+    client: &Client,
+    error: &Error,
+    claim: Option<&ClaimArgs>,
+) -> Exit {
+    let mut exit = error_with_holders(client, error, claim).await;
     if error.is(codes::WAIT_TIMEOUT) {
         exit.code = Code::WaitTimeout;
     } else if UNAVAILABLE.iter().any(|code| error.is(*code)) {
@@ -17,22 +22,34 @@ pub(crate) fn not_acquired_error(error: &Error) -> Exit {
     exit
 }
 
-/// The error for a request with a token. `other` describes all refusals but that of a grant which has
-/// ended.
-pub(crate) fn token_request_error(error: &Error, other: fn(&Error) -> Exit) -> Exit {
-    match error.is(codes::NOT_HELD) {
-        true => Exit::new(Code::Lost, error_with_holders(error)),
-        false => other(error),
+/// The result of a request with a token, whose grant may have ended.
+pub(crate) async fn token_request_result<T>(
+    client: &Client,
+    result: Result<T, Error>,
+) -> Result<T, Exit> {
+    match result {
+        Ok(value) => Ok(value),
+        Err(error) => Err(match error_with_holders(client, &error, None).await {
+            exit if error.is(codes::NOT_HELD) => Exit::new(Code::Lost, exit),
+            exit => exit,
+        }),
     }
 }
 
 /// The error for a refused request, with the holders of the lock.
-pub(crate) fn error_with_holders(error: &Error) -> Exit {
+pub(crate) async fn error_with_holders(
+    client: &Client,
+    error: &Error,
+    claim: Option<&ClaimArgs>,
+) -> Exit {
     let by = error.rejection().map(|no| no.by.as_slice());
     let mut exit = refusal_error(error);
     exit.message += &match error.retry_after() {
         Some(time) => format!("; retry in {}", format_duration_rounded_up(to_millis(time))),
-        None => format_holders(by.unwrap_or_default()),
+        None if error.is(codes::NOT_FOUND) && claim.is_some_and(|it| it.labels.is_some()) => {
+            ": add one with `tenure label NAME PAIRS`".to_owned()
+        }
+        None => describe_blockers(client, by.unwrap_or_default(), claim).await,
     };
     exit
 }
@@ -51,6 +68,9 @@ fn refusal_error(error: &Error) -> Exit {
         _ if error.is(codes::BAD_PROOF) => format!("{error}: {NOT_OF_THIS_LOCK}"),
         _ if error.is(codes::CANCELLED) => CANCELLED.to_owned(),
         _ if error.is(codes::INVALID_COMMAND) => SERVER_TOO_OLD.to_owned(),
+// The parser has checked the ttl against the maximum of this version.
+_ if error.rejection().is_some_and(|no| no.text.contains("the ttl is too long")) =>
+"some servers run a version that allows a ttl of at most 24h: upgrade them first (invalid)".to_owned(),
         _ if error.is(codes::UNKNOWN_ZONE) => {
             format!("{error}: {}", suggested_commands::unknown_zone_advice())
         }
@@ -117,12 +137,12 @@ const USAGE: [codes::Code; 6] = [
 
 #[cfg(test)]
 mod tests {
-    use super::{Code, Error, Failed, codes, not_acquired_error};
+    use super::{Code, Error, Failed, codes, refusal_error};
     use tenure_client::Rejection;
 
     #[test]
     fn a_server_that_does_not_know_a_command_must_be_upgraded() {
-        let exit = not_acquired_error(&Error::Failed(Failed::Rejected(Rejection {
+        let exit = refusal_error(&Error::Failed(Failed::Rejected(Rejection {
             code: codes::INVALID_COMMAND.number,
             retryable: false,
             outcome: codes::INVALID_COMMAND.outcome,

@@ -1,19 +1,22 @@
 //! Prints what a request would result in.
 
-use crate::output::escape::terminal_safe_text;
+use crate::args::ClaimArgs;
+use crate::output::blockers::{describe_blockers, name_blocker};
 use crate::output::exit::Exit;
-use crate::output::lock_fields::{blocker_to_json, format_holders, format_lock_name};
+use crate::output::lock_fields::{blocker_to_json, format_lock_name};
 use crate::output::lock_view;
 use crate::output::print::{OutputFormat, print_line, print_lines};
 use crate::output::text::{format_ordinal, join_with};
 use serde_json::{Map, Value, json};
-use tenure_client::{Explained, codes};
+use tenure_client::{Client, Explained, codes};
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 
 /// Prints the dry run of a request. If it would be refused, the command fails as if it had been.
 /// `details` are further fields of the JSON.
-pub(crate) fn print_dry_run_result(
+pub(crate) async fn print_dry_run_result(
+    client: &Client,
     explained: &Explained,
+    claim: Option<&ClaimArgs>,
     details: Map<String, Value>,
     output: OutputFormat,
 ) -> Result<(), Exit> {
@@ -37,7 +40,8 @@ pub(crate) fn print_dry_run_result(
         print_line(json)?;
     }
     if let Some(no) = no {
-        let message = format!("it would be refused: {}{}", no.text, format_holders(by));
+        let holders = describe_blockers(client, by, claim).await;
+        let message = format!("it would be refused: {}{holders}", no.text);
         return Err(Exit::refused(message));
     }
     if output == OutputFormat::Json {
@@ -65,8 +69,8 @@ pub(crate) fn print_dry_run_result(
         Explained::Fail(no) => no.text.clone(),
     })?;
     for holder in by {
-        let (holder_name, fence) = (terminal_safe_text(&holder.holder), holder.fence);
-        print_line(format!("  held by   {holder_name}   fence {fence}"))?;
+        let name = name_blocker(client, holder).await;
+        print_line(format!("  held by   {name}   fence {}", holder.fence))?;
     }
     print_lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| lock_view::truncated_list_line(by.len())))
 }

@@ -24,6 +24,8 @@ pub(crate) enum Code {
     Stopped = 70,
     /// A port or a data directory is in use, or another system call failed.
     System = 71,
+    /// `--newest` has skipped the run. Only a keeper exits with this: users get 73, or `--skip-code`.
+    Skipped = 72,
     /// The lock, permit or item is not available now, the zone is closed, or a quota is used up.
     NotAcquired = 73,
     /// The lock was lost, or may have been.

@@ -1,12 +1,10 @@
 //! Formats the fields that many commands print: names and modes of locks, holders, and causes.
 
-use crate::output::duration::format_duration_rounded_up;
 use crate::output::escape::terminal_safe_text;
 use crate::output::response_reader::safe_json_text;
 use crate::output::text::{join_with, utf8_lossy};
 use serde_json::{Value, json};
 use tenure_client::{Blocker, Cause, Key, Mode};
-use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::base::value_parsers::has_invisible_char;
 use tenure_core::config::Locks;
 use tenure_core::protocol::key::{encode_path_prefix, format_pattern};
@@ -24,7 +22,7 @@ pub(crate) fn format_lock_name(key: &Key) -> String {
     }
 }
 
-/// A prefix as `tenure write` reads it: `deploy/*`.
+/// A prefix as `tenure taint` reads it: `deploy/*`.
 pub(crate) fn format_prefix(prefix: &str) -> String {
     let pattern = Locks::Under(encode_path_prefix(prefix).into());
     match prefix {
@@ -54,29 +52,6 @@ pub(crate) fn add_mode_to_json(mut value: Value, mode: Mode) -> Value {
         value["capacity"] = capacity.into();
     }
     value
-}
-
-/// The end of a message that lists the holders.
-pub(crate) fn format_holders(by: &[Blocker]) -> String {
-    let each = by.iter().map(|by| {
-        let held = format!(
-            "{} under fence {}",
-            terminal_safe_text(&by.holder),
-            by.fence
-        );
-        match by.delay_ms {
-            Some(left) => format!(
-                "{held}, ended, free in {}",
-                format_duration_rounded_up(left)
-            ),
-            None => held,
-        }
-    });
-    let more = (by.len() == BLOCKERS_SHOWN_MAX).then(|| "perhaps others".to_owned());
-    match join_with(each.chain(more), ", ") {
-        none if none.is_empty() => none,
-        holders => format!(": {holders}"),
-    }
 }
 
 pub(crate) fn blocker_to_json(by: &Blocker) -> Value {

@@ -22,6 +22,7 @@ pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
             "no holder; clients wait until a taint is removed".to_owned()
         }
         [] if view.waiting > 0 => "no holder, but clients wait".to_owned(),
+        [] if has_taints(view) => "tainted".to_owned(),
         [] => "free".to_owned(),
         [one] => format!("{}   fence {}", format_mode_or_permits(view), one.fence),
         many => format!(
@@ -107,8 +108,14 @@ pub(crate) fn format_holder(holder: &HolderView) -> String {
     format_holder_names(&holder.holder, &holder.user, &holder.owner)
 }
 
+/// Like [`format_holder`], for an answer over HTTP.
+pub(crate) fn format_json_holder(holder: &Value) -> String {
+    let field = |name: &str| holder[name].as_str().unwrap_or_default().as_bytes();
+    format_holder_names(field("holder"), field("user"), field("owner"))
+}
+
 /// Leaves out a user whose name is that of the holder.
-pub(crate) fn format_holder_names(holder: &[u8], user: &[u8], owner: &[u8]) -> String {
+fn format_holder_names(holder: &[u8], user: &[u8], owner: &[u8]) -> String {
     let user =
         (!user.is_empty() && user != holder).then(|| format!("user {}", terminal_safe_text(user)));
     let owner = (!owner.is_empty()).then(|| format!("owner {}", terminal_safe_text(owner)));

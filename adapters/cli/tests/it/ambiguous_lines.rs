@@ -188,6 +188,7 @@ fn every_command_that_takes_the_name_of_a_lock_refuses_a_list_at_a_terminal() {
         "lock" => "-- true",
         "resize" => "5",
         "write" => "--value x",
+        "label" | "taint" => "os=14",
         "gate" => "--fence 1",
         _ => "",
     };

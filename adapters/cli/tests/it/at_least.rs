@@ -59,3 +59,24 @@ fn a_quiet_job_is_skipped_silently_at_a_full_limit() {
     let errors = String::from_utf8_lossy(&skipped.stderr);
     assert_eq!((skipped.status.code(), &*errors), (Some(73), ""));
 }
+
+#[test]
+fn a_command_that_cannot_start_leaves_the_lock_to_other_machines() {
+    let service = Service::start();
+    service.assert_fails("lock a --at-least 10m -- ./missing", 127, "missing");
+    assert_eq!(remaining_ms(&service, "a"), None);
+}
+
+#[test]
+fn a_release_warns_if_the_lease_ends_before_the_minimum_time() {
+    let service = Service::start();
+    for (ttl, warns) in [("5m", true), ("10m", false)] {
+        service.run_line(&format!("acquire {ttl} --ttl {ttl} --owner ann"));
+        let errors = service.notices(&format!("release {ttl} --owner ann --at-least 10m"));
+        assert_eq!(
+            errors.contains("before its minimum time"),
+            warns,
+            "{errors}"
+        );
+    }
+}

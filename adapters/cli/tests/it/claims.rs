@@ -208,8 +208,8 @@ fn a_token_works_with_any_lock_of_its_claim() {
     let service = Service::start();
     let claim = "acquire data/b/y --and cw:data/b --and cw:data";
     let token = service.run_line(claim);
-    service.assert_fails(claim, 73, "held: data/b/y");
-    service.assert_fails("acquire free data/b", 73, "; held: data/b\n");
+    service.assert_fails(claim, 73, " on data and data/b and data/b/y, ");
+    service.assert_fails("acquire free data/b", 73, " on data/b, ");
     for command in [
         "verify",
         "renew",

@@ -16,6 +16,13 @@ impl Service {
         self.run_ok(&words(line))
     }
 
+    /// The standard error of a command line, which must succeed.
+    pub(crate) fn notices(&self, line: &str) -> String {
+        let output = self.run(&words(line));
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8(output.stderr).expect("it is text")
+    }
+
     /// The JSON values that a command line prints.
     pub(crate) fn json_values(&self, line: &str) -> Vec<Value> {
         let printed = self.run_line(&format!("{line} -o json"));
@@ -200,5 +207,16 @@ fn wrong_arguments_get_a_message_that_shows_the_right_ones() {
         ("items --failed", "<QUEUE>"),
     ] {
         service.assert_fails(line, 2, message);
+    }
+}
+
+#[test]
+fn only_a_laxer_override_is_said_to_replace_a_rate() {
+    let service = Service::start();
+    service.run_line("limit add calls --group user --max 5 --per 1h");
+    for (max, replaced_by) in [(3, json!([])), (9, json!(["calls/ann"]))] {
+        service.run_line(&format!("limit override calls user=ann --max {max}"));
+        let explained = service.json_values("explain --limits user=ann");
+        assert_eq!(explained[0]["limits"][0]["replaced_by"], replaced_by);
     }
 }

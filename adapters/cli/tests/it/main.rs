@@ -32,6 +32,7 @@ mod runner;
 mod serve;
 mod server_signals;
 mod service_manager;
+mod sharing;
 mod suggested_commands;
 mod systemd;
 mod terminal;

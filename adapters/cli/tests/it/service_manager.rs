@@ -4,6 +4,7 @@ use crate::commands::{Service, read, wait_until};
 use crate::limits::words;
 use crate::process_tree::wait_until_signals_are_handled;
 use crate::runner::{RunningProcess, kill, signal, signal_group};
+use rustix::process::{Pid, Signal, kill_process_group};
 use std::os::unix::process::ExitStatusExt as _;
 use tenure_tests::process::find_descendant;
 
@@ -31,6 +32,7 @@ fn sigterm_ends_the_wrapper_as_it_would_end_the_command() {
             send("-TERM", standby.child.id());
             let status = standby.child.wait().expect("it is a child");
             assert_eq!(status.signal(), Some(15), "{line}");
+            wait_until("it has left", || service.json_values("queue").is_empty());
         }
         send("-TERM", active.child.id());
         let status = active.child.wait().expect("it is a child");
@@ -39,6 +41,22 @@ fn sigterm_ends_the_wrapper_as_it_would_end_the_command() {
     // Nobody asked this one to stop, so it has failed.
     let killed = service.run(&["lock", "leader", "--", "sh", "-c", "kill $$"]);
     assert_eq!(killed.status.code(), Some(143));
+}
+
+/// The signal ends children that have no handler yet, and the wrapper may notice that first.
+#[test]
+fn sigterm_to_the_group_ends_a_wrapper_whose_children_are_starting() {
+    let service = Service::start();
+    for round in 0..100 {
+        let mut worker = start(&service, "work jobs --once", LOOP);
+        let children = format!("/proc/{0}/task/{0}/children", worker.child.id());
+        while read(&children).is_empty() {
+            assert!(matches!(worker.child.try_wait(), Ok(None)));
+        }
+        kill_process_group(Pid::from_child(&worker.child), Signal::TERM).expect("it runs");
+        let status = worker.child.wait().expect("it is a child");
+        assert_eq!(status.signal(), Some(15), "{status} in round {round}");
+    }
 }
 
 #[test]

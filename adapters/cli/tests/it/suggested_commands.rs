@@ -123,7 +123,7 @@ fn clearing_a_prefix_names_the_taints_of_the_lock_with_its_name() {
     let clear = format!("tenure write 'deploy/*' --taints '' {ROOT} 2>&1 >/dev/null");
     let warning = succeeds(here, &clear) + "\n";
     assert!(warning.contains("stays tainted with {old="), "{warning}");
-    succeeds(here, suggested_command(&warning, "tenure write"));
+    succeeds(here, suggested_command(&warning, "tenure taint"));
     assert_eq!(succeeds(here, &clear), "");
 }
 

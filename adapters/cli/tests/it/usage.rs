@@ -1,7 +1,8 @@
 //! What users of other command lines expect.
 
 use crate::commands::Service;
-use crate::runner::program;
+use crate::limits::words;
+use crate::runner::{output, program};
 
 #[test]
 fn usual_verbs_and_leading_options_work() {
@@ -87,4 +88,31 @@ fn process_1_ends_at_term_and_int() {
         crate::commands::wait_until("it ends", has_ended);
         assert_eq!(outer.child.wait().expect("it ends").code(), Some(code));
     }
+}
+
+#[test]
+fn a_mistaken_option_gets_a_tip_that_works() {
+    for (line, tip) in [
+        ("ls --json", "`-o json`"),
+        ("ls -l", "--help"),
+        ("lock -timeout=5s a -- true", "`--wait TIME`"),
+        ("lock a --owner ann -- true", "books a lock"),
+        ("acquire a --at-least 1m", "`tenure release`"),
+        ("renew a --owner ann --expires 7d", "`--ttl TIME`"),
+        ("release staging/1", "`--owner NAME`"),
+    ] {
+        let errors = String::from_utf8(output(&words(line)).stderr).expect("it is text");
+        assert!(
+            errors.contains(tip) && !errors.contains("as a value"),
+            "{line}: {errors}"
+        );
+    }
+}
+
+#[test]
+fn acquire_takes_try_and_quiet_like_lock() {
+    let service = Service::start();
+    assert_eq!(service.notices("acquire a --try -q --ttl none"), "");
+    service.assert_fails("acquire a --try --quiet", 73, "the lock is held");
+    service.assert_fails("acquire a --try --wait 1s", 2, "cannot be used with");
 }

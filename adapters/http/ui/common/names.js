@@ -32,7 +32,7 @@ export function pathOf(lock) {
 }
 
 /**
- * The pattern for all paths with a prefix, as `tenure write` takes it: `deploy/*`.
+ * The pattern for all paths with a prefix, as `tenure taint` takes it: `deploy/*`.
  * @param {string} prefix
  */
 export const prefixPattern = (prefix) => `${/^[{"\s]|[*\p{Cc}]|\s$/u.test(prefix) ? quote(prefix) : prefix}*`;

@@ -68,12 +68,13 @@ pub(crate) async fn force_unlock(taking: &ForceArgs, after_ms: Option<u64>) -> R
             lock_view::sibling_locks_line(&others).filter(|_| output == OutputFormat::Table);
         return print_lines(others);
     }
-    let forced = client.force_unlock(force).await;
-    let forced = forced.map_err(|error| match error.is(codes::NOT_LEASED) {
-        true => Exit::refused(format!("{error}: use `tenure force-unlock`")),
-        false => error_with_holders(&error),
-    })?;
-    print_force_unlock_result(&taking.name, &others, &forced, after_ms, output)
+    match client.force_unlock(force).await {
+        Ok(forced) => print_force_unlock_result(&taking.name, &others, &forced, after_ms, output),
+        Err(error) if error.is(codes::NOT_LEASED) => {
+            Err(Exit::refused(format!("{error}: use `tenure force-unlock`")))
+        }
+        Err(error) => Err(error_with_holders(&client, &error, None).await),
+    }
 }
 
 /// Prints a grant that was taken from its holder, or that was revoked and ends after `after_ms`.

@@ -62,14 +62,11 @@ async fn explain_kill(
         _ => None,
     };
     let Some(LockCount { locks, is_partial }) = count else {
-        return print_dry_run_result(&explained, Map::new(), output);
+        return print_dry_run_result(client, &explained, None, Map::new(), output).await;
     };
     let name = if is_partial { "locks_min" } else { "locks" };
-    print_dry_run_result(
-        &explained,
-        Map::from_iter([(name.to_owned(), locks.into())]),
-        output,
-    )?;
+    let details = Map::from_iter([(name.to_owned(), locks.into())]);
+    print_dry_run_result(client, &explained, None, details, output).await?;
     let noun = if locks == 1 { "lock" } else { "locks" };
     let bound = if is_partial { "at least " } else { "" };
     match output {

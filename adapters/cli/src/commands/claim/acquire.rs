@@ -3,7 +3,6 @@
 use crate::args::{AcquireArgs, AcquireCommandArgs, ClaimArgs, Ttl, holder_name};
 use crate::commands::claim::enclosing_locks;
 use crate::commands::claim::newest::claim_unless_overtaken;
-use crate::commands::claim::pool::find_pool_locks;
 use crate::commands::claim::taint_notice::print_taints_while_waiting;
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
@@ -13,8 +12,8 @@ use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
-use crate::output::text::join_with;
-use tenure_client::{Client, Error, Guard, LockRequest, Mode, Verify};
+use crate::output::server_log;
+use tenure_client::{Client, Error, Guard, LockRequest, Mode};
 use tenure_rt::{clock, select};
 
 pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
@@ -27,26 +26,31 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     if !acquire.wait.is_zero() {
         enclosing_locks::check_wait("acquire", &acquire.claim, &acquire.view.service).await?;
     }
+    server_log::set_quiet(args.quiet);
     let client = Client::connect(client_options(
         &acquire.view.service,
         acquire.claim.key.as_ref(),
     ))?;
-    let request = build_acquire_request(&client, acquire).await?;
+    let request = build_acquire_request(&client, acquire);
     let claim = request.clone().no_renewal().acquire();
     let newest = args.order.newest.as_ref();
     let claimed = select! { biased;
         exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
-        never = print_taints_while_waiting(request) => match never {},
-        claimed = claim_unless_overtaken(&client, newest, &acquire.claim, claim) => claimed,
+        never = print_taints_while_waiting(request.clone()) => match never {},
+        claimed = claim_unless_overtaken(&client, newest, &acquire.claim, request, claim) => claimed,
     };
     let outcome = match claimed {
         Ok(outcome) => outcome,
         Err(exit) => {
             close_client(client).await;
-            return Err(exit);
+            return Err(match exit.code {
+                Code::Skipped => Exit::new(Code::NotAcquired, exit),
+                _ => exit,
+            });
         }
     };
-    let guard = report_acquire_result(&client, outcome, &acquire.claim).await?;
+    let has_owner = acquire.owner.is_some();
+    let guard = report_acquire_result(&client, outcome, &acquire.claim, has_owner).await?;
     let proof = guard.proof();
     let print = || print_grant(guard.grant(), &proof.text(), acquire.view.output);
     let done = match &watched {
@@ -76,52 +80,41 @@ async fn wait_for_end_of_job(watched: Option<&WatchedProcess>) -> Exit {
 }
 
 /// The request of `acquire` and `explain`.
-pub(super) async fn build_acquire_request(
-    client: &Client,
-    acquire: &AcquireArgs,
-) -> Result<LockRequest, Exit> {
+pub(super) fn build_acquire_request(client: &Client, acquire: &AcquireArgs) -> LockRequest {
     let request = build_lock_request(client, &acquire.claim, holder_name::for_parent_process());
-    let request = request.await?.wait(acquire.wait);
-    Ok(match &acquire.owner {
+    let request = request.wait(acquire.wait);
+    match &acquire.owner {
         Some(owner) => request.owner(owner),
         None => request,
-    })
+    }
 }
 
 /// The request of `lock` and `acquire`. `holder` is the default name.
-pub(crate) async fn build_lock_request(
+pub(crate) fn build_lock_request(
     client: &Client,
     claim: &ClaimArgs,
     holder: String,
-) -> Result<LockRequest, Exit> {
+) -> LockRequest {
     let holder = claim.holder.clone().unwrap_or(holder);
     let mode = claim.share.mode().unwrap_or(Mode::Exclusive);
-    let tolerated = claim.tolerates.clone().unwrap_or_default();
-    let pool = match &claim.labels {
-        Some(labels) => find_pool_locks(client, labels, tolerated.clone()).await?,
-        None => Vec::new(),
-    };
-    let mut pool = pool.into_iter();
     let mut names = claim.names.iter().cloned();
-    let request = match (names.next().or_else(|| pool.next()), &claim.limits) {
+    let request = match (names.next(), &claim.limits) {
         (Some(first), None) => client.lock_key(first),
         (Some(first), Some(pairs)) => client.lock_key(first).limits(pairs, claim.limit_permits),
         (None, Some(pairs)) => client.limits(pairs, claim.limit_permits),
-        (None, None) => unreachable!("the parser requires a name, labels or limits"),
+        (None, None) => {
+            let labels = claim.labels.clone();
+            client.lock_from_pool(labels.expect("the parser requires a name, labels or limits"))
+        }
     };
-    let mut request = request.mode(mode).holder(&holder);
+    let mut request = request.mode(mode).holder(&holder).count(claim.count);
     for key in names {
         request = request.and_key(key, mode);
     }
     for part in &claim.and {
         request = request.and_key(part.key.clone(), part.mode);
     }
-    request = claim
-        .or
-        .iter()
-        .cloned()
-        .chain(pool)
-        .fold(request, LockRequest::or_key);
+    request = claim.or.iter().cloned().fold(request, LockRequest::or_key);
     if claim.overlap {
         request = request.overlapping();
     }
@@ -135,7 +128,7 @@ pub(crate) async fn build_lock_request(
         (Ttl::Lease(ttl), None) => request.ttl(ttl),
         (Ttl::None, None) => request.forever(),
     };
-    Ok(request.tolerates(tolerated))
+    request.tolerates(claim.tolerates.clone().unwrap_or_default())
 }
 
 /// Prints the warnings about a grant, or describes why there is none.
@@ -143,10 +136,17 @@ pub(crate) async fn report_acquire_result(
     client: &Client,
     outcome: Result<Guard, Error>,
     claim: &ClaimArgs,
+    has_owner: bool,
 ) -> Result<Guard, Exit> {
     match outcome {
         Ok(guard) => {
             for warning in guard.grant().warnings() {
+                let warning = match has_owner {
+                    true => {
+                        warning.replace("someone must force-unlock it", "release it with --owner")
+                    }
+                    false => warning.to_owned(),
+                };
                 eprintln!("tenure: warning: {warning}");
             }
             let written_on = guard.grant().key();
@@ -160,11 +160,7 @@ pub(crate) async fn report_acquire_result(
             Ok(guard)
         }
         Err(error) => {
-            let mut exit = not_acquired_error(&error);
-            let held = clock::timeout(NOTICE_DELAY, find_held_locks(client, claim, &error)).await;
-            if let Some(names) = held.flatten() {
-                exit.message += &format!("; held: {names}");
-            }
+            let mut exit = not_acquired_error(client, &error, Some(claim)).await;
             let ahead =
                 clock::timeout(NOTICE_DELAY, find_waiting_writer(client, claim, &error)).await;
             if let Some(writer) = ahead.flatten() {
@@ -174,30 +170,6 @@ pub(crate) async fn report_acquire_result(
             Err(exit)
         }
     }
-}
-
-/// Which of several locks belong to the holders that a refusal names.
-async fn find_held_locks(client: &Client, claim: &ClaimArgs, error: &Error) -> Option<String> {
-    let keys = Vec::from_iter(
-        claim
-            .names
-            .iter()
-            .chain(claim.and.iter().map(|part| &part.key)),
-    );
-    let holders = &error.rejection().filter(|_| keys.len() > 1)?.by;
-    let mut held = Vec::new();
-    for key in keys {
-        for holder in holders {
-            let verdict = client
-                .verify(Verify::fence(key.clone(), holder.fence))
-                .await;
-            if verdict.ok()?.value.held.is_some() {
-                held.push(format_lock_name(key));
-                break;
-            }
-        }
-    }
-    (!held.is_empty()).then(|| join_with(held, ", "))
 }
 
 /// The waiting client that kept a reader from a lock which only readers hold.

@@ -5,6 +5,7 @@ use crate::commands::admin::user;
 use crate::commands::claim::acquire::build_acquire_request;
 use crate::commands::limit::ApplicableLimits;
 use crate::connect::native_client::connect_client;
+use crate::output::client_errors::error_with_holders;
 use crate::output::dry_run::print_dry_run_result;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::OutputFormat;
@@ -24,8 +25,12 @@ pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
         return user::explain(name, args).await;
     }
     let client = connect_client(&args.view.service)?;
-    let request = build_acquire_request(&client, args).await?;
-    let explained = request.clone().explain().await?.value;
+    let request = build_acquire_request(&client, args);
+    let claim = Some(&args.claim);
+    let explained = match request.clone().explain().await {
+        Ok(seen) => seen.value,
+        Err(error) => return Err(error_with_holders(&client, &error, claim).await),
+    };
     let lacks_wait = args.wait.is_zero() && matches!(explained, Explained::Fail(_)) && {
         let waiting = request.wait(Duration::from_millis(WAIT_MS_MAX));
         matches!(waiting.explain().await?.value, Explained::Wait { .. })
@@ -38,7 +43,8 @@ pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
         limits.print()?;
     }
     let details = Map::from_iter(limits.map(|limits| ("limits".to_owned(), limits.to_json())));
-    print_dry_run_result(&explained, details, args.view.output).map_err(|mut exit| {
+    let printed = print_dry_run_result(&client, &explained, claim, details, args.view.output);
+    printed.await.map_err(|mut exit| {
         if lacks_wait && exit.code == Code::Refused {
             exit.message += "; with --wait, or in `tenure lock`, it would wait";
         }
@@ -52,5 +58,6 @@ pub(crate) async fn print_dry_run(
     request: ClientRequest,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    print_dry_run_result(&client.explain(request).await?.value, Map::new(), output)
+    let explained = client.explain(request).await?.value;
+    print_dry_run_result(client, &explained, None, Map::new(), output).await
 }

@@ -7,7 +7,7 @@ use crate::args::{ClaimArgs, NewestRun};
 use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_lock_name;
 use std::time::Duration;
-use tenure_client::{Client, Error, Guard, codes};
+use tenure_client::{Client, Error, Explained, Failed, Guard, LockRequest, codes};
 use tenure_rt::{clock, select};
 
 /// How often a waiting run reads the gate.
@@ -18,18 +18,26 @@ pub(crate) async fn claim_unless_overtaken(
     client: &Client,
     newest: Option<&NewestRun>,
     args: &ClaimArgs,
+    dry_run: LockRequest,
     claim: impl Future<Output = Result<Guard, Error>>,
 ) -> Result<Result<Guard, Error>, Exit> {
     let Some(run) = newest else {
         return Ok(claim.await);
     };
-    let mut locks = args.names.iter().chain(&args.or);
-    if locks.any(|key| *key == run.gate) || args.and.iter().any(|part| part.key == run.gate) {
+    if args.named_locks().contains(&&run.gate) {
         return Err(Exit::usage(
             "--newest needs another name than the lock, whose fencing tokens could close that gate",
         ));
     }
-    pass_gate(client, run).await?;
+    // A run that may not begin must not overtake others. One that only finds the lock taken does.
+    let barriers = [codes::TAINTED, codes::FORBIDDEN, codes::ZONE_CLOSED].map(|it| it.number);
+    match dry_run.explain().await.map(|seen| seen.value) {
+        Ok(Explained::Fail(no)) if barriers.contains(&no.code) => {
+            return Ok(Err(Failed::Rejected(no).into()));
+        }
+        Err(error) => return Ok(Err(error)),
+        Ok(_) => pass_gate(client, run).await?,
+    }
     let outcome = select! { biased;
         outcome = claim => outcome,
         () = wait_for_newer_run(client, run) => return Err(overtaken_error(run)),
@@ -68,5 +76,5 @@ fn overtaken_error(run: &NewestRun) -> Exit {
         "skipped: a run of {gate} with a higher number than {} has begun",
         run.number
     );
-    Exit::new(Code::NotAcquired, message)
+    Exit::new(Code::Skipped, message)
 }

@@ -5,11 +5,11 @@ use crate::commands::claim::explain::print_dry_run;
 use crate::commands::claim::grant_proof::{GrantRequest, describe_not_owned, send_with_proof};
 use crate::connect::lock_loss_reason;
 use crate::connect::native_client::connect_client;
-use crate::output::client_errors::{error_with_holders, token_request_error};
+use crate::output::client_errors::token_request_result;
 use crate::output::duration::{format_duration_rounded_up, to_millis};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
-use tenure_client::{Client, ClientRequest, Key, Proof, TicketId};
+use tenure_client::{Client, ClientRequest, EventQuery, Key, Proof, Scope, TicketId, Verify};
 use tenure_server::console::shell_quote;
 
 pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
@@ -21,11 +21,25 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     // This succeeds, so that a machine can release at each start.
     let client = connect_client(&release.service)?;
     let closure = describe_closure(&client, &release.grant.name).await;
+    let reason = describe_not_owned(&release.grant, other_holder.as_deref());
     if other_holder.is_some() || closure.is_some() {
-        let reason = describe_not_owned(&release.grant, other_holder.as_deref());
         warn_of_idle_release(&reason, closure);
+    } else if !has_recent_events(&client, &release.grant.name).await {
+        let advice = "The lock was not used lately: check its name";
+        warn_of_idle_release(&reason, Some(advice.to_owned()));
     }
     print::print_line("Nothing to release.")
+}
+
+/// Tells a repeated release from one with a misspelled name.
+async fn has_recent_events(client: &Client, name: &Key) -> bool {
+    let query = EventQuery {
+        of: Scope::Lock(name.clone()),
+        after: None,
+        limit: 1,
+    };
+    let seen = client.history(query).await;
+    seen.is_ok_and(|seen| !seen.value.transitions.is_empty())
 }
 
 fn warn_of_idle_release(reason: &str, closure: Option<String>) {
@@ -57,13 +71,23 @@ async fn send_release(release: &ReleaseArgs, client: &Client, proof: Proof) -> R
     }
     if let Some(to) = to {
         let handed = client.transfer(proof, to).await;
-        handed.map_err(|error| token_request_error(&error, error_with_holders))?;
+        token_request_result(client, handed).await?;
         return print::print_line("Transferred.");
     }
     let key = proof.key.clone();
     let fence = proof.fence;
     let had_ended = match release.at_least {
-        Some(time) => client.release_at_least(proof, time).await?,
+        Some(time) => {
+            let held = match client.verify(Verify::fence(key.clone(), fence)).await {
+                Err(error) if error.is_no_service() => return Err(error.into()),
+                seen => seen.ok().and_then(|seen| seen.value.held),
+            };
+            let had_ended = client.release_at_least(proof, time).await?;
+            if let Some(warning) = held.and_then(|it| it.min_hold_warning(to_millis(time))) {
+                eprintln!("tenure: warning: {warning}");
+            }
+            had_ended
+        }
         None => client.release(proof).await?,
     };
     if !had_ended {

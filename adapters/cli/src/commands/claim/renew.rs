@@ -6,13 +6,13 @@ use crate::args::{
 };
 use crate::commands::claim::explain::print_dry_run;
 use crate::commands::claim::grant_proof::{GrantRequest, describe_not_owned, send_with_proof};
-use crate::output::client_errors::{error_with_holders, not_acquired_error, token_request_error};
+use crate::output::client_errors::{not_acquired_error, token_request_result};
 use crate::output::duration::to_millis;
 use crate::output::exit::{Code, Exit};
 use crate::output::grant::{print_conversion, print_grant, print_renewal};
 use clap::Args;
 use std::time::Duration;
-use tenure_client::{Client, ClientRequest, LockSet, Part, Proof, Verify};
+use tenure_client::{Client, ClientRequest, LockSet, Part, Proof, Verify, codes};
 
 /// The arguments of `renew`.
 #[derive(Debug, Args)]
@@ -26,7 +26,7 @@ An upgrade to a stronger mode, and --adopt, print a new token and a new fencing 
 pub(crate) struct RenewArgs {
     #[command(flatten)]
     grant: GrantProofArgs,
-    /// New ttl, counted from now. Default: the one that the lock was taken with.
+    /// New ttl, counted from now; at most 30d. Default: the latest ttl of the lock.
     #[arg(long, short = 't', value_name = "TIME", value_parser = parse_ttl, conflicts_with = "ModeArgs")]
     ttl: Option<Ttl>,
     /// Take the lock over from another process, and print a new token. Only one process can adopt a token.
@@ -71,7 +71,7 @@ async fn adopt(renew: &RenewArgs, client: &Client, proof: Proof) -> Result<(), E
         return print_dry_run(client, ClientRequest::Adopt { proof }, renew.view.output).await;
     }
     let adopted = client.adopt(proof).await;
-    let guard = adopted.map_err(|error| token_request_error(&error, error_with_holders))?;
+    let guard = token_request_result(client, adopted).await?;
     let grant = guard.grant().clone();
     print_grant(&grant, &guard.leave().text(), renew.view.output)
 }
@@ -105,7 +105,7 @@ async fn send_renewal(renew: &RenewArgs, client: &Client, proof: Proof) -> Resul
         .await;
     }
     let renewal = client.renew_following(proof, ttl, renew.follows).await;
-    let renewal = renewal.map_err(|error| token_request_error(&error, error_with_holders))?;
+    let renewal = token_request_result(client, renewal).await?;
     print_renewal(&renew.grant.name, &renewal, renew.view.output)
 }
 
@@ -125,7 +125,14 @@ async fn convert_lock_mode(
         return print_dry_run(client, request, output).await;
     }
     let converted = client.convert(proof, sent, wait).await;
-    match converted.map_err(|error| token_request_error(&error, not_acquired_error))? {
+    if let Some(error) = converted
+        .as_ref()
+        .err()
+        .filter(|it| !it.is(codes::NOT_HELD))
+    {
+        return Err(not_acquired_error(client, error, None).await);
+    }
+    match token_request_result(client, converted).await? {
         Some((grant, proof)) => print_grant(&grant, &proof.text(), output),
         None => print_conversion(&parts, fence, output),
     }

@@ -85,6 +85,10 @@ impl<'a> Arguments<'a> {
         matches!(self.command, "lock" | "acquire" | "explain")
     }
 
+    fn sets_taints(&self) -> bool {
+        self.command == "taint" || self.typed_values("taints").count() > 0
+    }
+
     /// Whether a token or a fencing token says which lock is meant. A gate accepts one of any lock.
     fn names_grant(&self) -> bool {
         let is_given = |id| self.typed_values(id).count() > 0;
@@ -110,9 +114,9 @@ impl<'a> Arguments<'a> {
 
     /// The locks that an argument names. A prefix that gets taints is none.
     fn lock_names(&self, id: &str) -> Vec<&'a Key> {
-        let has_taints = self.typed_values("taints").count() > 0;
+        let reads_prefix = self.sets_taints() || self.command == "label";
         let written = self.parsed_values::<WriteTarget>(id).into_iter();
-        let written = written.filter(|it| !(has_taints && it.prefix.is_some()));
+        let written = written.filter(|it| !(reads_prefix && it.prefix.is_some()));
         let named = self.parsed_values::<Key>(id).into_iter();
         named.chain(written.map(|it| &it.lock)).collect()
     }
@@ -249,7 +253,7 @@ impl<'a> Arguments<'a> {
                     .with_option("--prefix", prefix);
                 ambiguity.reading("use all locks with that prefix", &with_prefix.to_shell())
             }
-            "write" if self.typed_values("taints").count() > 0 => {
+            _ if self.sets_taints() => {
                 let pattern = line.replace(name.place, &[&format!("{prefix}*")]);
                 ambiguity.reading("taint all locks with that prefix", &pattern.to_shell())
             }

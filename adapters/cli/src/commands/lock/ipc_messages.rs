@@ -101,7 +101,9 @@ pub(super) enum CommandResult {
     Succeeded,
     /// It ended in any other way. Contains the exit status as a shell reports it, if that is known.
     Failed(Option<u8>),
-    /// It did not start, or failed after a stop signal or without a reader of its output.
+    /// It did not start.
+    NotStarted,
+    /// It failed after a stop signal or without a reader of its output.
     Cancelled,
     /// See [`RunOutcome::Postponed`].
     Postponed,

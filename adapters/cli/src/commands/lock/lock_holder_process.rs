@@ -21,9 +21,8 @@ use crate::commands::claim::newest::claim_unless_overtaken;
 use crate::commands::claim::taint_notice::print_taints_while_waiting;
 use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
 use crate::connect::{lock_loss_reason, notes};
-use crate::output::escape::terminal_safe_text;
+use crate::output::blockers::{describe_blocker, describe_blockers};
 use crate::output::exit::{Code, Exit};
-use crate::output::lock_fields::format_holders;
 use crate::output::server_log;
 use crate::output::text::join_with;
 use rustix::process::{Pid, getppid, setsid};
@@ -35,7 +34,7 @@ use std::time::Duration;
 use tenure_client::{
     Client, Error, Explained, GrantEvent, Guard, LockRequest, SessionOptions, codes,
 };
-use tenure_core::base::limits::WAIT_MS_MAX;
+use tenure_core::base::limits::{TTL_MS_MAX, WAIT_MS_MAX};
 use tenure_core::base::time::HostTime;
 use tenure_rt::{clock, lease_clock, select};
 use tenure_server::console::stderr_writer;
@@ -100,7 +99,7 @@ async fn hold_lock(
         (false, Some(wait)) => remaining_wait(wait, &lock.run),
         (false, None) => Duration::MAX,
     };
-    let mut request = build_lock_request(&client, &lock.claim, holder).await?;
+    let mut request = build_lock_request(&client, &lock.claim, holder);
     if let Some(time) = lock.at_least {
         request = request.ttl(min_hold_time::effective_ttl(time, lock.claim.ttl)?);
     }
@@ -115,8 +114,8 @@ async fn hold_lock(
     });
     let claimed = select! { biased;
         never = print_taints_while_waiting(dry_run.clone()) => match never {},
-        never = print_holder_while_waiting(dry_run, &lock.claim) => match never {},
-        claimed = claim_unless_overtaken(&client, lock.order.newest.as_ref(), &lock.claim, claim) => claimed.map(Some),
+        never = print_holder_while_waiting(&client, dry_run.clone(), &lock.claim) => match never {},
+        claimed = claim_unless_overtaken(&client, lock.order.newest.as_ref(), &lock.claim, dry_run, claim) => claimed.map(Some),
         result = supervisor.wait_until_finished() => match result {
             Ok(CommandResult::Postponed) => Ok(None),
             _ => Err(Exit::new(Code::NotAcquired, "stopped while waiting for the lock")),
@@ -133,7 +132,7 @@ async fn hold_lock(
     {
         return Err(Exit::new(Code::NotAcquired, ""));
     }
-    let mut guard = report_acquire_result(&client, outcome, &lock.claim).await?;
+    let mut guard = report_acquire_result(&client, outcome, &lock.claim, false).await?;
     let start = CommandStart::default();
     let mut command = GuardedCommand::start(
         &mut guard,
@@ -149,7 +148,10 @@ async fn hold_lock(
         return result.map(drop);
     }
     let is_revoked = matches!(guard.news(), GrantEvent::Revoked { .. });
-    let has_run = !matches!(result, Ok(CommandResult::Postponed));
+    let has_run = !matches!(
+        result,
+        Ok(CommandResult::Postponed | CommandResult::NotStarted)
+    );
     result.and(release(guard, client, min_hold.filter(|_| has_run && !is_revoked)).await)
 }
 
@@ -194,7 +196,11 @@ pub(super) fn sigterm_margin_for_ttl(ttl: Duration) -> Duration {
 }
 
 /// Prints which client holds the lock, if it is not granted soon.
-async fn print_holder_while_waiting(request: LockRequest, claim: &ClaimArgs) -> Infallible {
+async fn print_holder_while_waiting(
+    client: &Client,
+    request: LockRequest,
+    claim: &ClaimArgs,
+) -> Infallible {
     clock::sleep(NOTICE_DELAY).await;
     let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
     let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {
@@ -205,21 +211,19 @@ async fn print_holder_while_waiting(request: LockRequest, claim: &ClaimArgs) -> 
         && let Ok(Explained::Fail(no)) = explain(request.wait(Duration::ZERO)).await
         && no.code == codes::LIMITED.number
     {
-        eprintln!(
-            "tenure: waiting for a permit: {}{}",
-            no.text,
-            format_holders(&no.by)
-        );
+        let holders = describe_blockers(client, &no.by, None).await;
+        eprintln!("tenure: waiting for a permit: {}{holders}", no.text);
     } else if let Some(by) = by.first() {
         let subject = match (&*claim.names, &*claim.and, &claim.limits) {
-            ([one], [], None) => one.to_string(),
+            _ if claim.count > 1 => format!("{} locks of the pool", claim.count),
+            ([one], [], None) if claim.or.is_empty() => one.to_string(),
             ([], _, None) => "a lock of the pool".to_owned(),
             (_, _, None) => "one of its locks".to_owned(),
             ([], [], Some(_)) => "a permit of a limit".to_owned(),
             (_, _, Some(_)) => "one of its locks or limits".to_owned(),
         };
-        let (holder, fence) = (terminal_safe_text(&by.holder), by.fence);
-        eprintln!("tenure: waiting for {subject}, held by {holder} under fence {fence}");
+        let holder = describe_blocker(client, by, Some(claim)).await;
+        eprintln!("tenure: waiting for {subject}, held by {holder}");
     }
     pending().await
 }
@@ -232,6 +236,9 @@ fn connect(lock: &LockArgs, holder: &str) -> Result<Client, Exit> {
         (Some(_), Ttl::None) => {
             let message = "--grace cannot be used with --ttl none";
             return Err(Exit::usage(message));
+        }
+        (Some(_), Ttl::Lease(ttl)) if ttl > Duration::from_millis(TTL_MS_MAX) => {
+            return Err(Exit::usage("with --grace, the maximum of --ttl is 24h"));
         }
         (grace, Ttl::Lease(ttl)) => options.session(SessionOptions {
             ttl,
@@ -265,9 +272,11 @@ impl<'a> GuardedCommand<'a> {
         run: &RunArgs,
     ) -> Self {
         let enclosing = enclosing_locks::with_grant(run.service.zone(), guard.fence());
+        let names = join_with(guard.grant().parts.iter().map(|part| &part.key), "\n");
         start.environment.extend([
             (ENCLOSING_LOCKS.to_owned(), enclosing),
             ("LOCK_NAME".to_owned(), guard.grant().key().to_string()),
+            ("LOCK_NAMES".to_owned(), names),
             ("LOCK_FENCE".to_owned(), guard.fence().to_string()),
             ("LOCK_TOKEN".to_owned(), guard.proof().text().to_string()),
         ]);

@@ -141,7 +141,7 @@ async fn wait_for_item(client: &Client, holder: &str, work: &WorkArgs) -> Result
         let error = match request.clone().wait(wait).acquire().await {
             Ok(taken) => return Ok(taken),
             Err(error) if clock::now() < end && is_transient_error(&error) => error,
-            Err(error) => return Err(not_acquired_error(&error)),
+            Err(error) => return Err(not_acquired_error(client, &error, None).await),
         };
         if error.is_no_service() && !std::mem::replace(&mut has_printed_outage, true) {
             report_outage(client, &error, &work.run.service).await?;
@@ -212,7 +212,7 @@ async fn report_item_result(
             let next = taken.fail_with(&reason, status.map(i32::from)).await;
             next.map(|next| print_failed_attempt(&item, status, next))
         }
-        CommandResult::Cancelled | CommandResult::Postponed => {
+        CommandResult::Cancelled | CommandResult::NotStarted | CommandResult::Postponed => {
             taken.release().await.map(|had_ended| {
                 if !had_ended {
                     eprintln!(

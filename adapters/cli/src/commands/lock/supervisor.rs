@@ -156,7 +156,7 @@ impl Supervisor {
                 ended
             }
             Err(RunOutcome::Postponed) => (RunOutcome::Postponed, CommandResult::Postponed),
-            Err(outcome) => (outcome, CommandResult::Cancelled),
+            Err(outcome) => (outcome, CommandResult::NotStarted),
         };
         let is_late = match outcome {
             RunOutcome::NotStarted => self.expiry.is_due(),
@@ -241,7 +241,7 @@ impl Supervisor {
         let (status, was_killed) = self.wait_for_command().await;
         let code = shell_exit_status(status);
         if started.is_err() || self.command.has_exec_failed() {
-            return (RunOutcome::ExecFailed(code), CommandResult::Cancelled);
+            return (RunOutcome::ExecFailed(code), CommandResult::NotStarted);
         }
         // A signal to the whole group may end the command before it arrives here.
         if code != 0

@@ -34,6 +34,9 @@ pub(super) const KEEPER_ARG: &str = "--attached";
 /// ended the command. After a later one the wrapper does not wait for the keeper any more.
 const RELEASE_GRACE: Duration = Duration::from_secs(1);
 
+/// The shortest wait that lets the runtime look for signals.
+const SIGNAL_POLL: Duration = Duration::from_millis(1);
+
 /// The state that lasts from one run of the command to the next, so that no signal is lost.
 pub(super) struct Wrapper<'a> {
     args: &'a RunArgs,
@@ -87,6 +90,11 @@ impl RunResult {
                 "the process that supervises the command was killed, and the command with it",
             )),
         }
+    }
+
+    /// Whether this exit status is that of a run which `--newest` has skipped, and not the command's.
+    pub(super) fn is_skipped(&self, code: u8) -> bool {
+        code == Code::Skipped as u8 && self.keeper_code == Some(code)
     }
 
     /// Whether another run may succeed: the system can run the command, its output has a reader, and
@@ -220,6 +228,17 @@ impl<'a> Wrapper<'a> {
                     supervisor.send(&FromWrapper::Flushed(flush));
                 }
             }
+        }
+        // A signal to the group may have ended the children before the runtime has reported it here. The
+        // runtime does so before it fires any timer.
+        while self.stop_signal.is_none()
+            && matches!(
+                outcome,
+                None | Some(RunOutcome::NotStarted | RunOutcome::Signaled(_))
+            )
+            && let Some(signal) = clock::timeout(SIGNAL_POLL, self.signals.recv()).await
+        {
+            self.on_signal(signal);
         }
         Ok(RunResult {
             outcome,

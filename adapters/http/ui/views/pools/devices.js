@@ -1,4 +1,4 @@
-// The free, taken and broken devices of one pool.
+// The free, taken and tainted devices of one pool.
 
 import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
@@ -11,20 +11,20 @@ import { describeHolders, describeTaints, timeLeft } from "../locks/describe.js"
 
 /**
  * @import { Answer, Column, Holder, Lock, LockPage } from "../../common/api.js"
- * @typedef {"free" | "taken" | "broken"} Status
+ * @typedef {"free" | "taken" | "tainted"} Status
  */
 
 /** The symbol of `State` for each status. */
-const SYMBOLS = { free: "free", taken: "held", broken: "lost" };
+const SYMBOLS = { free: "free", taken: "held", tainted: "lost" };
 
 /**
- * A device with taints is broken also while a client holds it. One in its lock delay, or with a client
+ * A device counts as tainted also while a client holds it. One in its lock delay, or with a client
  * whose turn it is, is taken.
  * @param {Lock} lock
  * @returns {Status}
  */
 function statusOf({ state, waiters, written, tainted_prefix: inherited }) {
-  if (written?.taints || inherited) return "broken";
+  if (written?.taints || inherited) return "tainted";
   return state === "free" || (state === "kept" && waiters.every(({ tainted }) => tainted)) ? "free" : "taken";
 }
 
@@ -42,14 +42,14 @@ export function Devices({ labels }) {
     ["State", (device) => html`<${State} kind=${SYMBOLS[statusOf(device)]}>${statusOf(device)}<//>`, "fit bare corner"],
     ["Holder", (device) => statusOf(device) !== "free" && describeHolders(device, elapsedMs), "bare"],
     ["Until", ({ holders: [first] }) => first && describeEnd(first, elapsedMs)],
-    ["Taints", (device) => statusOf(device) === "broken" && html`<code>${describeTaints(device)}</code>`],
+    ["Taints", (device) => statusOf(device) === "tainted" && html`<code>${describeTaints(device)}</code>`],
   ];
   return html`
     <${Trouble} told=${answer} />
     ${body && !devices.length && html`<${Empty}>No lock that you may see has these labels.<//>`}
     ${body?.cursor && html`<p class="notice">Only the first ${count(devices.length, "device")} are listed and counted. Add a label to see the others.</p>`}
     ${devices.length > 0 && html`
-      <${Figures} figures=${[["Free", total("free")], ["Taken", total("taken")], ["Broken", total("broken"), "", { tone: total("broken") !== "0" && "danger" }]]} />
+      <${Figures} figures=${[["Free", total("free")], ["Taken", total("taken")], ["Tainted", total("tainted"), "", { tone: total("tainted") !== "0" && "danger" }]]} />
       <${Table} label="Devices" columns=${columns} rows=${devices} keyOf=${(/** @type {Lock} */ { lock }) => lock} />`}`;
 }
 

@@ -36,7 +36,7 @@ export function Pools({ params }) {
     </nav>`}
     ${labels ? html`<${Devices} key=${labels} labels=${labels} />` : html`
       <${Trouble} told=${answer} />
-      ${answer.body && html`<${Empty}>No lock has a label. To add one to a pool, run <code>tenure write NAME --labels kind=android</code>.<//>`}`}`;
+      ${answer.body && html`<${Empty}>No lock has a label. To add one to a pool, run <code>tenure label NAME kind=android</code>.<//>`}`}`;
 }
 
 /**

@@ -267,7 +267,7 @@ fn check_silent_endpoint(one: &EndpointAnswer) -> Option<Check> {
     Some(
         Check::error(GROUP, format!("no server answers at {}", one.endpoint))
             .with_cause(error)
-            .with_fix("start it, or set --endpoints (TENURE_ENDPOINTS) to the address of a server"),
+            .with_fix("on a server, add --root PATH with its data directory; else set --endpoints (TENURE_ENDPOINTS) to the address of a server, or start it"),
     )
 }
 

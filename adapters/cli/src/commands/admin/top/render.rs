@@ -6,6 +6,7 @@ use crate::output::duration::format_optional_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::format_json_lock_name;
+use crate::output::lock_view::format_json_holder;
 use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::table::{TablePrinter, TextColor, colorize, truncate_to_width};
 use crate::output::text::join_with;
@@ -59,7 +60,7 @@ impl LockRow {
         let name = match (holder.is_object(), lost.is_object()) {
             (false, true) => format!("{} (lock delay)", safe_json_text(&lost["holder"])),
             (false, false) if lock["waiters"][0]["tainted"] == true => "a taint".to_owned(),
-            _ => safe_json_text(&holder["holder"]),
+            _ => format_json_holder(holder),
         };
         let left_ms = holder["remaining_ms"].as_u64();
         Self {

@@ -5,7 +5,7 @@ use crate::connect::all_zones::for_each_page;
 use crate::output::duration::format_optional_duration;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::format_json_lock_name;
-use crate::output::lock_view::format_holder_names;
+use crate::output::lock_view::format_json_holder;
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
 use crate::output::table::TablePrinter;
@@ -45,19 +45,23 @@ fn lock_row(lock: &Value) -> [String; 6] {
         &lock["holders"][0],
         array_or_empty(&lock["holders"]).len().saturating_sub(1),
     );
-    let [user, owner] = user_and_owner(first);
-    let mut holder = format_holder_names(str_or_empty(&first["holder"]).as_bytes(), user, owner);
+    let has_taints = lock["written"]["taints"].is_string() || lock["tainted_prefix"].is_object();
+    let mut holder = format_json_holder(first);
     if others > 0 {
         holder += &format!(" and {others} more");
     }
     [
         safe_json_text(&lock["zone"]),
         format_json_lock_name(&lock["lock"]),
-        safe_json_text(if first.is_null() {
-            &lock["state"]
-        } else {
-            &first["mode"]
-        }),
+        match first.is_null() {
+            true if has_taints
+                && (lock["state"] == "free" || lock["waiters"][0]["tainted"] == true) =>
+            {
+                "tainted".to_owned()
+            }
+            true => safe_json_text(&lock["state"]),
+            false => safe_json_text(&first["mode"]),
+        },
         format_optional_duration(first["remaining_ms"].as_u64()),
         lock["waiting"].to_string(),
         holder,

@@ -1,0 +1,74 @@
+//! Describes the holders that block a request. The answer has only their names and fences, so the rest is
+//! looked up. If a server is too old or too slow for that, it is left out.
+
+use crate::args::ClaimArgs;
+use crate::connect::native_client::NOTICE_DELAY;
+use crate::output::duration::{format_duration, format_duration_rounded_up};
+use crate::output::escape::terminal_safe_text;
+use crate::output::lock_fields::format_lock_name;
+use crate::output::lock_view::format_holder;
+use crate::output::text::join_with;
+use tenure_client::{Blocker, Client, HolderView};
+use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
+use tenure_rt::clock;
+
+/// The end of a message that lists the holders.
+pub(crate) async fn describe_blockers(
+    client: &Client,
+    by: &[Blocker],
+    claim: Option<&ClaimArgs>,
+) -> String {
+    let mut each = Vec::new();
+    for holder in by {
+        each.push(describe_blocker(client, holder, claim).await);
+    }
+    each.extend((by.len() == BLOCKERS_SHOWN_MAX).then(|| "perhaps others".to_owned()));
+    match each.join("; ") {
+        none if none.is_empty() => none,
+        holders => format!(": {holders}"),
+    }
+}
+
+/// A holder with its fence and its time left, and with its locks if the claim has several.
+pub(crate) async fn describe_blocker(
+    client: &Client,
+    by: &Blocker,
+    claim: Option<&ClaimArgs>,
+) -> String {
+    let holder = find_holder(client, by).await;
+    let name = format_name(by, holder.as_ref());
+    let mut text = format!("{name} under fence {}", by.fence);
+    if let Some((claim, holder)) = claim.zip(holder.as_ref()) {
+        let named = claim.named_locks();
+        let mut locks = holder.others.clone();
+        locks.retain(|key| claim.labels.is_some() || named.len() > 1 && named.contains(&key));
+        if !locks.is_empty() {
+            text += " on ";
+            text += &join_with(locks.iter().map(format_lock_name), " and ");
+        }
+    }
+    if let Some(left) = by.delay_ms {
+        text += &format!(", ended, free in {}", format_duration_rounded_up(left));
+    } else if let Some(left) = holder.and_then(|it| it.remaining_ms) {
+        text += &format!(", {} left", format_duration(left));
+    }
+    text
+}
+
+/// The name of a holder, with its user and owner.
+pub(crate) async fn name_blocker(client: &Client, by: &Blocker) -> String {
+    format_name(by, find_holder(client, by).await.as_ref())
+}
+
+fn format_name(by: &Blocker, holder: Option<&HolderView>) -> String {
+    holder.map_or_else(|| terminal_safe_text(&by.holder), format_holder)
+}
+
+/// The holder, with all its locks in `others`.
+async fn find_holder(client: &Client, by: &Blocker) -> Option<HolderView> {
+    let found = clock::timeout(NOTICE_DELAY, client.find_holder(by.fence)).await;
+    let mut view = found?.ok()??;
+    let mut holder = view.holders.pop()?;
+    holder.others.insert(0, view.key);
+    Some(holder)
+}
