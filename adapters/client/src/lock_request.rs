@@ -7,7 +7,7 @@ use crate::handover::owner_name;
 use crate::queries::Seen;
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::base::limits::TTL_MS_DEFAULT;
+use tenure_core::base::limits::{TTL_MS_DEFAULT, TTL_MS_MAX};
 use tenure_core::client::{ClientCall, Failed, VERDICT_TIMEOUT};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
@@ -398,6 +398,9 @@ impl LockRequest {
         let lease = |ttl_ms| Ok(Lifetime::Lease { ttl_ms });
         match (self.lifetime, self.at_least_ms) {
             (lifetime, None) => Ok(lifetime),
+            (_, Some(ms)) if ms > TTL_MS_MAX => {
+                Err(Failed::Invalid("the minimum time of a lock is at most 24 h").into())
+            }
             (Lifetime::Lease { ttl_ms }, Some(ms)) => lease(ttl_ms.max(ms)),
             (Lifetime::Session, Some(ms)) => lease(TTL_MS_DEFAULT.max(ms)),
             (Lifetime::Static | Lifetime::Fixed { .. }, Some(_)) => {

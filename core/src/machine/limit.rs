@@ -212,8 +212,14 @@ impl Machine {
             }
             self.dissolve_overridden_groups(&limit);
         } else {
+            // The maxima of a rate and its overrides decide which of them count.
+            let is_changed_rate = !is_new && limit.period_ms.is_some();
+            let scope = match is_changed_rate && self.level >= Level::VERSION_0_4 {
+                true => ReopenScope::Dissolve,
+                false => ReopenScope::Limit,
+            };
             self.items
-                .schedule_limit_reopening(zone, &limit.name, ReopenScope::Limit);
+                .schedule_limit_reopening(zone, &limit.name, scope);
         }
         self.limit_store.upsert(limit);
         self.record_limit_change(command);

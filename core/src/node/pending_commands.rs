@@ -559,7 +559,10 @@ impl Node {
             match self.machine.ticket_view(zone, ticket) {
                 None => unknown.extend(self.pending.take_ticket_waiters(ticket).tags.into_keys()),
                 // The entry that required a confirm was among the skipped ones.
-                Some(waiting) if waiting.offered || waiting.passed_over => {
+                Some(waiting) if waiting.offered => {
+                    self.on_ticket_offered(self.machine.applied(), ticket)
+                }
+                Some(waiting) if waiting.passed_over => {
                     self.propose_internal(zone, Operation::Confirm { ticket });
                 }
                 Some(_) => {}

@@ -40,6 +40,8 @@ fn a_lock_with_a_minimum_time_stays_closed_whether_its_guard_is_released_or_drop
                 .await
                 .expect("it is free")
         };
+        let too_long = client.lock("long").at_least(25 * hour).acquire().await;
+        assert!(too_long.is_err(), "its release would be refused");
         drop(take("dropped").await);
         take("released")
             .await

@@ -73,6 +73,6 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
 /// A zone of a forgotten group begins frozen in its new one.
 fn frozen_zone_warning(shared: &SharedConfig, name: &str) -> Option<String> {
     (shared.access(shared.zone_named(name)?) == Access::Frozen).then(|| format!(
-        "zone {name} is frozen, since clients may still hold locks of its earlier group: wait for their longest ttl, stop the holders of static locks, and then run `tenure zone {name} state=open`"
+        "zone {name} is frozen, since clients may still hold locks of its earlier group: wait for their longest ttl, stop the holders of static locks and long bookings, and then run `tenure zone {name} state=open`"
     ))
 }

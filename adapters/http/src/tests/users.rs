@@ -281,12 +281,13 @@ fn allowed(operation: &str) -> [bool; 4] {
         "listGroups" | "setGroupAddress" | "moveZones" | "cancelMove" | "forgetGroup" => {
             [false, false, false, true]
         }
-        "pushItem" | "takeItem" | "withdrawClaim" => [false, true, false, true],
+        "editLabels" | "pushItem" | "takeItem" | "withdrawClaim" => [false, true, false, true],
+        "editTaints" => [false, true, true, true],
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]
         }
-        "revokeLock" | "forceUnlock" | "taintPrefix" | "killSession" | "retryItem" | "dropItem"
-        | "retryItems" | "dropItems" => [false, false, true, true],
+        "revokeLock" | "forceUnlock" | "taintPrefix" | "editPrefixTaints" | "killSession"
+        | "retryItem" | "dropItem" | "retryItems" | "dropItems" => [false, false, true, true],
         "showConfig"
         | "listChanges"
         | "listConfigEvents"

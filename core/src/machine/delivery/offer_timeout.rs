@@ -107,7 +107,15 @@ impl Machine {
     pub(crate) fn open_offers(&self) -> Vec<OpenOffer> {
         let tickets = self.tickets.iter().map(|(_, ticket)| ticket);
         let offered = tickets.filter(|it| it.offered && self.leader_measures_offer_to(it));
-        offered.map(OpenOffer::of).collect()
+        let mut offers = Vec::from_iter(offered.map(OpenOffer::of));
+        // Only its deadline tells that an offer was extended.
+        let short_end = self
+            .stamp
+            .plus(Duration::from_millis(ANSWER_MS + OFFER_RESERVE_MS));
+        for offer in offers.iter_mut().filter(|it| it.until > short_end) {
+            offer.timeout = Duration::from_millis(OFFER_MS);
+        }
+        offers
     }
 
     /// Whether an offer is neither answered nor over.

@@ -106,7 +106,8 @@ impl Machine {
             }
             ClaimPlan::Wait => {
                 let known = existing_locks(&found, &acquire.parts);
-                self.dry_run_queued_claim(queue_key, None, &known, acquire.any.is_some())
+                let is_any = acquire.any.is_some() || acquire.parts.has_pool_options();
+                self.dry_run_queued_claim(queue_key, None, &known, is_any)
             }
         })
     }

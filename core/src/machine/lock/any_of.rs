@@ -3,8 +3,8 @@
 //! Such a claim waits in the queue of each of its locks and holds back the claims behind it, as any
 //! claim does. Once it can get one of the locks, it leaves the other queues and continues as a
 //! claim for that lock. If its client does not answer the offer in time, it waits for all locks
-//! again once the client is there. It waits for no particular holder, so it is never part of a
-//! deadlock.
+//! again once the client is there. It waits for no particular holder, so the search for
+//! deadlocks ends at it.
 //!
 //! With a count, it waits until it can get that many at once. Meanwhile it holds back the free ones,
 //! so claims for a single lock cannot starve it.
@@ -37,7 +37,7 @@ impl Ticket {
     }
 
     /// Whether the claim began as one for any, even if it has no choice at the moment.
-    pub(super) fn began_as_any_of_claim(&self) -> bool {
+    pub(in crate::machine) fn began_as_any_of_claim(&self) -> bool {
         self.options()
             .is_some_and(|it| it.any || it.any_count.is_some())
     }

@@ -84,7 +84,7 @@ impl Machine {
     pub(in crate::machine) fn ticket_queue_position(&self, ticket: &Ticket) -> u64 {
         let entries = self.queues.entries_of(ticket);
         let before = entries.map(|(at, _)| u64::from(self.queues.rank(at)));
-        position_from_counts_ahead(before, ticket.is_any_of_claim())
+        position_from_counts_ahead(before, ticket.began_as_any_of_claim())
     }
 
     /// The answer to a claim that waits.

@@ -78,6 +78,7 @@ fn matches_prediction(
         | Answer::KeptAlive { .. }
         | Answer::Resized { .. }
         | Answer::Written { .. }
+        | Answer::TagsEdited { .. }
         | Answer::Passed { .. }
         | Answer::LimitSet { .. }
         | Answer::LimitRemoved { .. }

@@ -9,7 +9,7 @@ use alloc::format;
 
 const NONE: RetryIdentity = RetryIdentity::None;
 
-fn tags(text: &str) -> Tags {
+pub(super) fn tags(text: &str) -> Tags {
     Tags::from_text(text).unwrap()
 }
 
@@ -54,7 +54,7 @@ pub(super) fn tolerating(taints: &str, mut operation: Operation) -> Operation {
 
 impl World {
     /// Applies a command that must succeed, continues from a snapshot, and returns who got an offer.
-    fn offers_after(&mut self, operation: Operation) -> Vec<TicketId> {
+    pub(super) fn offers_after(&mut self, operation: Operation) -> Vec<TicketId> {
         let (answer, events) = self.execute_with_events(NONE, operation);
         assert!(!matches!(answer, Answer::Refused(_)), "{answer:?}");
         self.restart();
@@ -207,7 +207,7 @@ fn a_zone_has_a_bounded_number_of_tainted_prefixes() {
 }
 
 /// A machine that reviews few claims in each entry, with a holder and a waiting claim for `d/0` to `d/29`.
-fn slow_reviews() -> (World, Vec<(Fence, TicketId)>) {
+pub(super) fn slow_reviews() -> (World, Vec<(Fence, TicketId)>) {
     let mut world = World::with_limits(Limits {
         expiry_batch: 1,
         ..Limits::default()

@@ -104,7 +104,7 @@ impl Machine {
         let mut ahead = BTreeMap::new();
         let mut entries: Vec<(Ref<QueueEntry>, &QueueEntry)> =
             self.queues.entries_of(ticket).collect();
-        if ticket.is_any_of_claim() {
+        if ticket.began_as_any_of_claim() {
             // Claims in the other queues do not delay it.
             entries.sort_by_key(|(at, _)| self.queues.rank(*at));
             entries.truncate(1);

@@ -13,6 +13,7 @@ mod cut_off;
 mod deadlines;
 mod offer_timeouts;
 mod undelivered;
+mod vanished_callers;
 
 /// Three servers, the first of which leads.
 fn cluster() -> World {

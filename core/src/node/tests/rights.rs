@@ -9,6 +9,7 @@ use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
 use crate::protocol::key::parse_pattern;
 use crate::protocol::lock_set::Part;
+use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
 use crate::query::{
     EventQuery, HistoryQuery, Listing, LockSearch, Scope, SessionQuery, TicketQuery,
@@ -140,8 +141,12 @@ fn event_query(lock: &str) -> EventQuery {
     }
 }
 
+fn remove_taint(key: Key) -> ClientRequest {
+    ClientRequest::edit_tags(TagEdit::taints(key, Tags::NONE).removing(&["a"]).unwrap())
+}
+
 /// All queries.
-fn queries(lock: &str) -> [Query; 14] {
+fn queries(lock: &str) -> [Query; 16] {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     [
@@ -154,6 +159,8 @@ fn queries(lock: &str) -> [Query; 14] {
             key: key(),
             owner: "ann".into(),
         },
+        Query::Pool(Box::default()),
+        Query::Holder { fence },
         Query::List(Listing::default()),
         Query::Search(Box::new(LockSearch::new(Listing::default(), "a"))),
         Query::Events(event_query(lock)),
@@ -193,7 +200,7 @@ fn grant_requests(proof: impl Fn() -> Proof, ticket: TicketId) -> [ClientRequest
 }
 
 /// Operations on locks for which the client needs no grant.
-fn grantless_requests(lock: &str) -> [ClientRequest; 8] {
+fn grantless_requests(lock: &str) -> [ClientRequest; 11] {
     let key = || path(lock);
     let (fence, session, after_ms) = (Fence::new(7), SessionId::new(7), None);
     [
@@ -226,6 +233,9 @@ fn grantless_requests(lock: &str) -> [ClientRequest; 8] {
             prefix: Key::for_path_prefix(lock).unwrap(),
             taints: Tags::NONE,
         },
+        ClientRequest::edit_tags(TagEdit::labels(key(), Tags::NONE).removing(&["a"]).unwrap()),
+        remove_taint(key()),
+        remove_taint(Key::for_path_prefix(lock).unwrap()),
         ClientRequest::Admin(Admin::HandOver { to: None }),
         configure_request(ChangeId::new(0), Change::Policy(Policy::default())),
     ]
@@ -233,15 +243,21 @@ fn grantless_requests(lock: &str) -> [ClientRequest; 8] {
 
 /// All requests. Those about a lock are about this one.
 pub(super) fn samples(lock: &str) -> Vec<ClientRequest> {
-    let key = || path(lock);
-    let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
-    let proof = || Proof {
-        key: key(),
-        fence,
+    let forged = Proof {
+        key: path(lock),
+        fence: Fence::new(7),
         session: None,
         token: Token([7; 32]),
         bound: None,
     };
+    samples_with(lock, &forged, TicketId::new(7))
+}
+
+/// All requests, about this lock, grant and waiting claim.
+pub(super) fn samples_with(lock: &str, proof: &Proof, ticket: TicketId) -> Vec<ClientRequest> {
+    let key = || path(lock);
+    let session = SessionId::new(7);
+    let proof = || proof.clone();
     let watch = |target| {
         ClientRequest::Watch(Watch {
             what: target,
@@ -332,6 +348,11 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::DropItem { .. }
         | ClientRequest::DropFailedItem { .. } => (FORCE, true),
         ClientRequest::Kill(_) => (FORCE, false),
+        ClientRequest::Admin(Admin::EditTags(edit)) => match edit.key().path_prefix() {
+            Some(_) => (FORCE, true),
+            None if edit.is_of_taints() => (&READ[1..], true),
+            None => (LOCK, true),
+        },
         ClientRequest::Admin(_) | ClientRequest::Elsewhere { .. } => (ADMIN, false),
         ClientRequest::Explain { ask: request, .. } => allowing_verbs(request),
         ClientRequest::Watch(watch) => (READ, matches!(watch.what, WatchTarget::Locks(_))),
@@ -340,11 +361,13 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
             Query::Snapshot => (&[Verb::Backup, Verb::Admin], false),
             Query::SessionContents { .. } => (ANY, false),
             Query::OwnedGrant { .. } => (LOCK, true),
+            Query::Pool(_) => (LOCK, false),
             Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) | Query::History(_) => {
                 (READ, true)
             }
             Query::List(_)
             | Query::Search(_)
+            | Query::Holder { .. }
             | Query::Limits(_)
             | Query::Items(_)
             | Query::Queues(_)
@@ -374,7 +397,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        66,
+        70,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {
@@ -669,4 +692,21 @@ fn rights_that_warn_refuse_nothing_and_say_what_they_would() {
         world.reply(tag),
         Some(Reply::Failed(Failure::Unauthenticated(_)))
     ));
+}
+
+#[test]
+fn a_holder_is_found_by_its_fence_only_for_readers_of_its_lock() {
+    let mut world = world();
+    for (lock, row_count) in [("deploy/prod", 1), ("billing/7", 0)] {
+        let fence = granted(&mut world, "admin", acquire(lock, 0)).fence;
+        let reply = request_as(
+            &mut world,
+            "read",
+            ClientRequest::Read(Query::Holder { fence }),
+        );
+        assert!(
+            matches!(&reply, Reply::Locks { page, .. } if page.locks.len() == row_count),
+            "{reply:?}"
+        );
+    }
 }

@@ -5,7 +5,7 @@ use crate::base::ids::{
     Boot, ChangeId, Fence, NodeId, RequestId, RequestSeq, SessionId, TicketId, Version,
 };
 use crate::base::limits::{
-    HOLDER_BYTES_MAX, LOCK_DELAY_MS_MAX, TTL_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX,
+    HOLDER_BYTES_MAX, LEASE_MS_MAX, LOCK_DELAY_MS_MAX, TTL_MS_MIN, WAIT_MS_MAX,
 };
 use crate::config::{Change, Policy};
 use crate::protocol::command::{Acquire, Cause, Lifetime, Mode};
@@ -494,13 +494,13 @@ fn every_limit_is_checked() {
         })
     };
     assert_eq!(ttl(TTL_MS_MIN), Ok(()));
-    assert_eq!(ttl(TTL_MS_MAX), Ok(()));
+    assert_eq!(ttl(LEASE_MS_MAX), Ok(()));
     assert_eq!(
         ttl(TTL_MS_MIN - 1),
         Err(CodecError::Invalid("the ttl is too short"))
     );
     assert_eq!(
-        ttl(TTL_MS_MAX + 1),
+        ttl(LEASE_MS_MAX + 1),
         Err(CodecError::Invalid("the ttl is too long"))
     );
     assert_eq!(

@@ -23,6 +23,7 @@ mod events;
 mod limits_and_queues;
 mod member_lists;
 mod owners_and_taints;
+mod pools;
 mod registers;
 mod requests;
 mod users;

@@ -16,9 +16,12 @@ use tenure_core::machine::OldTokenCount;
 use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
-use tenure_core::protocol::command::{Cause, Force, Kill, Mode, RetryIdentity, Write};
+use tenure_core::protocol::command::{
+    Acquire, Cause, Force, Kill, Lifetime, Mode, RetryIdentity, Write,
+};
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::tag_edit::TagEdit;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{
     ChannelOrder, EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope,
@@ -82,7 +85,26 @@ fn read_as_host(large: &mut LargeState) {
 }
 
 /// The commands that end large parts of the state.
+/// Fills another long queue, and refuses all its claims by a taint.
+fn refuse_long_queue(large: &mut LargeState) {
+    let rig = &mut large.rig;
+    let before = rig.machine().tickets_len();
+    rig.fill(1 + SIZE.waiters, |_| {
+        claim("doomed", Mode::Exclusive, LONG_MS)
+    });
+    assert_eq!(rig.machine().tickets_len(), before + SIZE.waiters);
+    rig.check("fill a queue", Sliced, SIZE.crowd);
+    let freeze = TagEdit::taints(
+        key("doomed"),
+        Tags::from_text("a=b").expect("they are tags"),
+    );
+    rig.fill(1, |_| ClientRequest::edit_tags(freeze.clone()));
+    rig.check("refuse a long queue", Sliced, 1);
+    assert_eq!(rig.machine().tickets_len(), before);
+}
+
 pub(super) fn end_all(large: &mut LargeState) {
+    refuse_long_queue(large);
     let (rig, (session, _)) = (&mut large.rig, large.session);
     rig.fill(1, |_| ClientRequest::RemoveLimit {
         name: "repo".into(),
@@ -300,6 +322,23 @@ impl Sender<'_> {
             ClientRequest::Read(Query::OwnedGrant {
                 key: key(n),
                 owner: owner(),
+            })
+        });
+        self.request("find a holder", |n| {
+            let fence = proof(&held[n]).fence;
+            ClientRequest::Read(Query::Holder { fence })
+        });
+        let labels = || Tags::from_text("kind=android").expect("they are tags");
+        self.request("label", |n| {
+            ClientRequest::edit_tags(TagEdit::labels(key(n), labels()))
+        });
+        self.request("acquire with a count", |n| {
+            let pool = (0..3).map(|it| key(count + 3 * n + it));
+            let pool = LockSet::alike(pool, Mode::Exclusive).expect("they differ");
+            let any = Some(0);
+            ClientRequest::Acquire(Acquire {
+                any,
+                ..Acquire::of(pool.with_count(Some(2)), Lifetime::Static)
             })
         });
         let adopted = self.request("adopt", |n| ClientRequest::Adopt {

@@ -101,3 +101,19 @@ fn a_refusal_names_the_full_rate_whose_permit_returns_last() {
         assert_eq!(world.refusal_of(job(WEB)).retry_after_ms(), Some(9001));
     }
 }
+
+#[test]
+fn only_a_looser_override_admits_more_claims_within_the_period() {
+    let mut world = World::new();
+    world.execute(NONE, set_rate("calls", 2, 30_000));
+    world.granted(NONE, job(WEB));
+    world.granted(NONE, job(WEB));
+    world.set_limit("calls/web", WEB, 1);
+    assert_eq!(world.stopped_by(job(WEB)).max, 2);
+    world.advance(30_000);
+    world.granted(NONE, job(WEB));
+    assert_eq!(world.stopped_by(job(WEB)).max, 1);
+    world.set_limit("calls/web", WEB, 3);
+    world.granted(NONE, job(WEB));
+    world.granted(NONE, job(WEB));
+}

@@ -1,0 +1,135 @@
+//! Bookings and freezes, with the permissions of their users.
+
+use super::test_server::{TestResponse, World, test};
+use super::users::add;
+use http::Method;
+
+impl World {
+    pub(super) async fn post_ok(&self, address: &str) -> TestResponse {
+        let got = self.post(address).await;
+        assert_eq!(got.status, 200, "{address}: {}", got.text);
+        got
+    }
+}
+
+#[test]
+fn a_refusal_tells_who_has_a_booking_and_for_how_long() {
+    test(async {
+        let world = World::real().await;
+        let ann = add(&world, "ann", "lock *").await;
+        for (method, ttl) in [(Method::POST, "3d"), (Method::PATCH, "30d")] {
+            let address = format!("/v1/locks/a?owner=qa&ttl={ttl}");
+            assert_eq!(
+                world.request(method, &address, &[&ann], "").await.status,
+                200
+            );
+        }
+        for fields in ["", "wait=1ms", "ttl=connection"] {
+            let holder = &world.post(&format!("/v1/locks/a?{fields}")).await.json()["holders"][0];
+            assert_eq!([&holder["user"], &holder["owner"]], ["ann", "qa"]);
+            assert!(holder["remaining_ms"].as_u64() > Some(29 * 86_400_000));
+        }
+        for address in ["/v1/locks/b?ttl=31d", "/v1/sessions?ttl=25h"] {
+            world
+                .post(address)
+                .await
+                .assert_problem(400, "bad-value", Some("ttl"));
+        }
+    });
+}
+
+#[test]
+fn a_check_reports_a_revocation() {
+    test(async {
+        let world = World::real().await;
+        let fence = &world.post_ok("/v1/locks/a").await.json()["fence"];
+        world
+            .post_ok(&format!(
+                "/v1/locks/a:revoke?fence={fence}&after=1m&reason=incident"
+            ))
+            .await;
+        let verdict = world
+            .post_ok(&format!("/v1/locks/a:verify?fence={fence}"))
+            .await
+            .json();
+        assert!(
+            verdict["held"] == true && verdict["revoked_ms"].is_u64(),
+            "{verdict}"
+        );
+    });
+}
+
+#[test]
+fn a_release_warns_if_it_does_less_than_it_was_asked() {
+    test(async {
+        let world = World::real().await;
+        let warning = async |address: &str| {
+            world.request(Method::DELETE, address, &[], "").await.json()["warnings"][0].to_string()
+        };
+        world.post_ok("/v1/locks/short?owner=ann&ttl=1m").await;
+        world.post_ok("/v1/locks/long?owner=ann&ttl=10m").await;
+        assert!(
+            warning("/v1/locks/short?owner=ann&at_least=10m")
+                .await
+                .contains("opens in")
+        );
+        assert_eq!(
+            warning("/v1/locks/long?owner=ann&at_least=10m").await,
+            "null"
+        );
+        assert!(
+            warning("/v1/locks/lnog?owner=ann")
+                .await
+                .contains("nothing was released")
+        );
+    });
+}
+
+#[test]
+fn the_permission_force_writes_taints_and_nothing_else() {
+    test(async {
+        let world = World::real().await;
+        let oncall = add(&world, "oncall", "force deploy/*").await;
+        for (fields, status) in [("", 200), ("&value=1", 403), ("&labels=a=b", 403)] {
+            let address = format!("/v1/locks/deploy/prod:write?taints=a=b{fields}");
+            assert_eq!(
+                world
+                    .request(Method::POST, &address, &[&oncall], "")
+                    .await
+                    .status,
+                status
+            );
+        }
+    });
+}
+
+#[test]
+fn an_edit_reads_each_form_of_names_and_refuses_what_would_do_nothing() {
+    test(async {
+        let world = World::real().await;
+        for body in [
+            "remove=a,+b",
+            r#"{"remove":["a","b"]}"#,
+            r#"{"remove":"b,a"}"#,
+        ] {
+            world.post_ok("/v1/locks/d:label?set=a=1,b=2").await;
+            let got = world
+                .request(Method::POST, "/v1/locks/d:label", &[], body)
+                .await;
+            assert_eq!(got.str("new"), "{}", "{body}");
+        }
+        for wrong in [
+            "/d:taint",
+            "/d:taint?remove=a=1",
+            "/d:taint?set=a=1&remove=a",
+            "/d/*:taint?set=a=1",
+            ":taint?prefix=&set=a=1",
+        ] {
+            assert_eq!(
+                world.post(&format!("/v1/locks{wrong}")).await.status,
+                400,
+                "{wrong}"
+            );
+        }
+    });
+}

@@ -1,0 +1,40 @@
+//! Requests and answers about pools, and labels and taints by name, in both directions.
+
+use super::answers::grant;
+use super::limits_and_queues::assert_exchanges;
+use super::requests::tags;
+use super::views::lock;
+use super::*;
+use crate::base::ids::{Slot, Version};
+use crate::base::time::ClusterTime;
+use crate::node::output::Reply;
+use crate::protocol::answer::Answer;
+use crate::protocol::tag_edit::TagEdit;
+use crate::query::{Page, PoolSearch, Selector};
+
+/// Each request, with a reply to it.
+#[rustfmt::skip]
+fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
+    let slot = Slot::new(99);
+    let decided = |answer, token| Reply::Decided { answer, token, item: None, slot, unheard: None };
+    let granted = || decided(Answer::Granted(grant()), Some(Token([6; 32])));
+    let edited = || decided(Answer::TagsEdited { version: Version::new(7), old: tags("a"), new: tags("b") }, None);
+    let page = || Reply::Locks { page: Page { locks: vec![lock()], more: false }, slot, stamp: ClusterTime::from_nanos(1 << 40) };
+    let two = LockSet::alike(["a", "b", "c"].map(path), Mode::Exclusive).unwrap().with_count(Some(2));
+    let claim = |locks| ClientRequest::Acquire(Acquire { any: Some(1), wait_ms: 9, ..Acquire::of(locks, Lifetime::Static) });
+    let search = PoolSearch { labels: Selector::parse("kind=android").ok(), tolerates: tags("slow"), prefers_first: true, ..PoolSearch::default() };
+    vec![
+        ("count", claim(two.clone()), granted()),
+        ("count_owned", claim(two.with_owner(Some("qa".into()))), granted()),
+        ("label", ClientRequest::edit_tags(TagEdit::labels(path("a"), tags("b")).removing(&["a"]).unwrap()), edited()),
+        ("freeze", ClientRequest::edit_tags(TagEdit::taints(Key::for_path_prefix("deploy/").unwrap(), tags("b"))), edited()),
+        ("pool", ClientRequest::Read(Query::Pool(search.into())), page()),
+        ("holder", ClientRequest::Read(Query::Holder { fence: Fence::new(17) }), page()),
+    ]
+}
+
+#[test]
+fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
+    let golden = include_str!("../../../../../tests/vectors/client_level_5.txt");
+    assert_exchanges(golden, samples());
+}
