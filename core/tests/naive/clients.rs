@@ -12,7 +12,7 @@ use crate::observe::{Observation, ReadTargets};
 use crate::strategy::{RequestSpec, RetryKind, Sender, TimedRequest};
 use bytes::Bytes;
 use callers::Caller;
-use claims::{grace_of, revoke_delay_of, ttl_of};
+use claims::{grace_of, lease_of, revoke_delay_of, ttl_of};
 use servers::RetryableGrant;
 use taints::TaintCandidates;
 use tenure_core::base::feature_level::Level;
@@ -282,6 +282,7 @@ impl Clients {
                 ticket,
                 is_present_offer,
             } => return self.offer_expiry(*ticket, *is_present_offer),
+            RequestSpec::ExtendOffer(ticket) => return self.offer_extension(*ticket),
             RequestSpec::Left {
                 ticket,
                 by,
@@ -315,6 +316,7 @@ impl Clients {
             }
             RequestSpec::Write(writing) => return self.write_command(writing),
             RequestSpec::Taint(spec) => return self.taint_command(spec),
+            RequestSpec::Edit(spec) => return self.edit_command(spec),
             RequestSpec::Access(choice) => self.access_command(*choice),
             RequestSpec::Pass {
                 sender,
@@ -330,14 +332,14 @@ impl Clients {
         })
     }
 
-    /// Ends an offer, or extends it.
-    fn offer_expiry(&mut self, number: u8, is_present_offer: bool) -> Option<Command> {
-        let picked = self.pick_ticket(number);
+    fn offer_extension(&mut self, ticket: u8) -> Option<Command> {
+        let (zone, ticket) = self.pick_ticket(ticket)?;
+        Some(self.command_from(&Sender::Anonymous, zone, Operation::ExtendOffer { ticket }))
+    }
+
+    fn offer_expiry(&mut self, ticket: u8, is_present_offer: bool) -> Option<Command> {
+        let picked = self.pick_ticket(ticket);
         let (zone, ticket) = picked.filter(|_| self.level >= Level::VERSION_0_3)?;
-        if self.level >= Level::VERSION_0_4 && number % 3 == 1 {
-            let extension = Operation::ExtendOffer { ticket };
-            return Some(self.command_from(&Sender::Anonymous, zone, extension));
-        }
         let until = match is_present_offer {
             true => ClusterTime::MAX,
             false => ClusterTime::ZERO,
@@ -400,7 +402,7 @@ impl Clients {
                 sender, grant, ttl, ..
             } => {
                 let (zone, fence, key) = self.pick_grant(*grant, 0)?;
-                let ttl_ms = ttl.map(ttl_of);
+                let ttl_ms = ttl.map(lease_of);
                 self.command_from(sender, zone, Operation::Renew { key, fence, ttl_ms })
             }
             RequestSpec::Convert {
@@ -490,6 +492,12 @@ impl Clients {
                 Operation::Acquire(claim) if claim.any.is_some() => {
                     claim.any = Some(nth);
                     claim.parts = LockSet::one(self.known.keys[1].clone(), Mode::Exclusive);
+                }
+                _ => return None,
+            },
+            RetryKind::Pool(change) => match &mut command.operation {
+                Operation::Acquire(claim) if claim.any.is_some() => {
+                    claim.parts = self.changed_pool(&claim.parts, *change)
                 }
                 _ => return None,
             },

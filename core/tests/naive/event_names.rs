@@ -226,6 +226,7 @@ pub(crate) const fn refusal_name(refusal: &Refusal) -> &'static str {
             Table::ItemBytes => "refused: quota of a zone's bytes",
             Table::Selectors => "refused: quota of selectors",
             Table::TaintedPrefixes => "refused: quota of tainted prefixes",
+            Table::Tags => "refused: quota of tags",
         },
         Refusal::Limited { .. } => "refused: limited",
         Refusal::NoSuchLimit => "refused: no-such-limit",

@@ -23,6 +23,7 @@ mod waiter_presence;
 use crate::clients::Lease;
 use crate::input::{Input, Kind};
 use crate::observe::Observation;
+use bytes::Bytes;
 use connections::Report;
 use dedup::Request;
 use lock_delay::DelayedGrant;
@@ -119,6 +120,7 @@ pub(crate) struct Ledger {
 struct LiveGrant {
     zone: ZoneId,
     fence: Fence,
+    owner: Option<Bytes>,
     parts: LockSet,
     session: Option<SessionId>,
     life: Lifetime,
@@ -142,8 +144,10 @@ struct WaitingClaim {
     parts: LockSet,
     /// Whether any of the locks is enough.
     any: bool,
-    has_owner: bool,
-    /// All alternatives that the claim named, with the tainted ones.
+    /// How many locks it takes, if it began as a claim for any.
+    count: usize,
+    owner: Option<Bytes>,
+    /// All alternatives that the claim named, with the tainted ones, but without those of its owner.
     any_of: Option<LockSet>,
     life: Lifetime,
     session: Option<SessionId>,

@@ -17,6 +17,7 @@
 //! | `seeds` | which histories are drawn |
 //! | `event_names` | the names of all events |
 //! | `taint_cases` | the names of what a change of taints does to waiting claims |
+//! | `sharing_cases` | the names of what happens to pools, edits of tags and long leases |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
 
 mod clients;
@@ -27,6 +28,7 @@ mod model;
 mod observe;
 mod run;
 mod seeds;
+mod sharing_cases;
 mod strategy;
 mod taint_cases;
 mod work;

@@ -45,6 +45,8 @@
 //! - If a taint withdraws an offer that has outlasted its wait, the claim ends at once.
 //! - A claim for any lock drops a repaired lock for good if that is shared in another way by then, or
 //!   if the zone has no room.
+//! - It also drops for good an untainted lock that its owner holds when it arrives.
+//! - The position of a claim with a count is that in its shortest queue.
 
 mod any_of;
 mod claims;
@@ -62,6 +64,7 @@ mod machine_choices;
 mod metadata;
 mod min_fence;
 mod revoke;
+pub(crate) mod tag_edits;
 pub(crate) mod taints;
 mod transfer;
 mod undelivered;
@@ -133,6 +136,8 @@ struct Zone {
     /// The capacities of locks that are in use by permits.
     capacities: Vec<(Key, u32)>,
     lock_metadata: Vec<(Key, MetadataView)>,
+    /// Those taints of each lock or prefix that were set by name.
+    named_taints: Vec<(Key, Tags)>,
     /// Whether a refusal is left for the next entry.
     late: bool,
 }
@@ -181,6 +186,8 @@ struct Ticket {
     priority: u8,
     /// Set if any of its locks is enough: the first one to try.
     any: Option<Key>,
+    /// From level 5 on, how many locks a claim for any takes. It stays while the claim has no choice.
+    count: Option<usize>,
     /// The grant that it converts. `None` for a claim.
     converts: Option<Fence>,
     /// `None` if no taint stops it: a conversion, or a claim by the rules before 0.3.
@@ -343,6 +350,7 @@ impl Zone {
             deliveries: Vec::new(),
             capacities: Vec::new(),
             lock_metadata: Vec::new(),
+            named_taints: Vec::new(),
             late: false,
         }
     }

@@ -7,8 +7,9 @@ use crate::invariants::{self, Ledger, Violation};
 use crate::model::Model;
 use crate::observe::{Observation, check_reads_agree};
 use crate::seeds::{config, fixed_runner};
+use crate::sharing_cases::{SHARING_CASES, SharingCases};
 use crate::strategy::{
-    self, RequestSpec, Sender, Step, TaintSpec, TaintTarget, TimeGap, TimedRequest,
+    self, RequestSpec, Sender, Step, Steps, TaintSpec, TaintTarget, TimeGap, TimedRequest,
 };
 use crate::taint_cases::{TAINT_CASES, taint_cases};
 use core::sync::atomic::AtomicU32;
@@ -20,7 +21,7 @@ use proptest::test_runner::TestCaseError;
 use std::collections::BTreeMap;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
-use tenure_core::base::limits::TAINTED_PREFIXES_MAX;
+use tenure_core::base::limits::{LEASE_MS_MAX, TAINTED_PREFIXES_MAX};
 use tenure_core::config::{Member, SharedConfig};
 use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
 use tenure_core::machine::{Limits, Machine};
@@ -42,6 +43,16 @@ pub(crate) fn tight_limits() -> Limits {
         metadata_bytes: 600,
         zones: ZONES.len(),
         ..Limits::default()
+    }
+}
+
+/// Room for a few claims that wait for a whole pool.
+fn pool_limits() -> Limits {
+    Limits {
+        locks: 20,
+        tickets: 14,
+        answers: 16,
+        ..tight_limits()
     }
 }
 
@@ -72,6 +83,7 @@ struct World {
     slot: u64,
     rounds: u64,
     coverage: Coverage,
+    sharing_cases: SharingCases,
     /// The entries with their events. The latest are shown with a broken promise.
     entries: Vec<(Input, Vec<Event>)>,
 }
@@ -89,6 +101,7 @@ impl World {
             slot: 0,
             rounds: 0,
             coverage: Coverage::new(),
+            sharing_cases: SharingCases::default(),
             entries: Vec::new(),
         };
         world.before = Observation::from_machine(&world.machine, &world.clients.known);
@@ -160,7 +173,7 @@ impl World {
             after: &after,
             settled,
         };
-        for case in taint_cases(&seen) {
+        for case in [taint_cases(&seen), self.sharing_cases.of_entry(&seen)].concat() {
             *self.coverage.entry(case).or_default() += 1;
         }
         self.ledger.check(&seen)?;
@@ -357,13 +370,30 @@ pub(crate) fn to_test_error(Violation(promise, details): Violation) -> TestCaseE
     TestCaseError::fail(format!("{promise}: {details}"))
 }
 
-/// The model is dropped in the middle of a history if the machine chooses another order that is not
-/// promised. That must be rare, or the comparison would prove little.
 #[test]
 fn the_machine_does_what_was_promised() {
+    compare_with_model(strategy::level(), tight_limits(), strategy::steps(1..400));
+}
+
+#[test]
+fn pools_and_bookings_do_what_was_promised() {
+    compare_with_model(
+        Just(Level::LATEST),
+        pool_limits(),
+        strategy::sharing_steps(1..200),
+    );
+}
+
+/// The model is dropped in the middle of a history if the machine chooses another order that is not
+/// promised. That must be rare, or the comparison would prove little.
+fn compare_with_model(
+    levels: impl Strategy<Value = Level>,
+    limits: Limits,
+    drawn: impl Strategy<Value = Steps>,
+) {
     let (histories, dropped) = (AtomicU32::new(0), AtomicU32::new(0));
-    proptest!(config(100), |(level in strategy::level(), steps in strategy::steps(1..400))| {
-        let world = run(level, tight_limits(), true, &steps.0).map_err(to_test_error)?;
+    proptest!(config(100), |(level in levels, steps in drawn)| {
+        let world = run(level, limits, true, &steps.0).map_err(to_test_error)?;
         histories.fetch_add(1, Relaxed);
         dropped.fetch_add(u32::from(world.model.is_none()), Relaxed);
     });
@@ -382,19 +412,45 @@ proptest! {
         let limits = Limits { expiry_batch: 2, ..tight_limits() };
         run(level, limits, false, &steps.0).map_err(to_test_error)?;
     }
+
+    #[test]
+    fn pools_and_bookings_keep_their_promises_while_work_is_left(steps in strategy::sharing_steps(1..200)) {
+        let limits = Limits { expiry_batch: 2, ..pool_limits() };
+        run(Level::LATEST, limits, false, &steps.0).map_err(to_test_error)?;
+    }
+}
+
+#[test]
+fn every_answer_is_met() {
+    let levels = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME];
+    let expected = [EVENT_NAMES, TAINT_CASES].concat();
+    assert_all_occur(
+        &expected,
+        &levels,
+        tight_limits(),
+        &strategy::steps(200..300),
+    );
+}
+
+#[test]
+fn every_case_of_pools_and_bookings_is_met() {
+    let drawn = strategy::sharing_steps(100..200);
+    assert_all_occur(SHARING_CASES, &[Level::LATEST], pool_limits(), &drawn);
 }
 
 /// Uses the same steps in each run, so the result does not depend on luck.
-#[test]
-fn every_answer_is_met() {
+fn assert_all_occur(
+    expected: &[&str],
+    levels: &[Level],
+    limits: Limits,
+    drawn: &impl Strategy<Value = Steps>,
+) {
     let mut runner = fixed_runner();
     let mut coverage = Coverage::new();
-    let expected = [EVENT_NAMES, TAINT_CASES].concat();
-    for nth in 0..600 {
-        let level = [Level::LATEST, Level::FIRST, Level::LATEST, Level::IN_TIME][nth % 4];
-        let tree = strategy::steps(200..300).new_tree(&mut runner);
+    for level in levels.iter().copied().cycle().take(600) {
+        let tree = drawn.new_tree(&mut runner);
         let steps = tree.expect("a drawing").current();
-        let one = run(level, tight_limits(), true, &steps.0);
+        let one = run(level, limits, true, &steps.0);
         let one = one.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
         for (word, count) in one.coverage {
             *coverage.entry(word).or_default() += count;
@@ -433,4 +489,19 @@ fn a_zone_has_room_for_a_limited_number_of_tainted_prefixes() {
     let world = run(Level::LATEST, Limits::default(), true, &steps);
     let world = world.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
     assert_eq!(world.coverage["refused: quota of tainted prefixes"], 2);
+}
+
+/// Each entry also checks that `verify` reports the holder as it is shown.
+#[test]
+fn a_revoked_booking_lasts_its_30_days_through_snapshots() {
+    let revocations_after = |duration_ms| {
+        let steps = strategy::revoked_booking_steps(duration_ms);
+        let world = run(Level::LATEST, tight_limits(), true, &steps);
+        let world =
+            world.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
+        let holders = world.before.locks.iter().flat_map(|(_, it)| &it.holders);
+        Vec::from_iter(holders.map(|holder| holder.revoked_ms))
+    };
+    assert_eq!(revocations_after(LEASE_MS_MAX - 1), [Some(1)]);
+    assert!(revocations_after(LEASE_MS_MAX).is_empty());
 }

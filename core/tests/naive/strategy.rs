@@ -8,11 +8,16 @@
 
 mod contention;
 mod metadata;
+mod sharing;
 
 use core::fmt;
 pub(crate) use metadata::{TaintSpec, TaintTarget, WriteSpec};
 use proptest::collection::vec;
 use proptest::prelude::*;
+pub(crate) use sharing::{
+    EditSpec, INVALID_SHARING_KINDS, LARGEST_TAG, LONGEST_LEASE, PoolChange, revoked_booking_steps,
+    sharing_steps,
+};
 use tenure_core::base::feature_level::Level;
 
 #[derive(Clone, Debug)]
@@ -145,6 +150,8 @@ pub(crate) enum RequestSpec {
         ticket: u8,
         is_present_offer: bool,
     },
+    /// A server gives the client of an offer time to come back.
+    ExtendOffer(u8),
     /// A server lost the client of a claim, for the last request or an earlier one.
     Left {
         ticket: u8,
@@ -190,6 +197,7 @@ pub(crate) enum RequestSpec {
     },
     Write(WriteSpec),
     Taint(TaintSpec),
+    Edit(EditSpec),
     /// An operator closes or opens the first zone.
     Access(u8),
     /// A storage checks a fence at a gate, or removes the gate.
@@ -229,6 +237,7 @@ pub(crate) enum RetryKind {
     OtherWait,
     /// The same claim with other alternatives.
     OtherLocks,
+    Pool(PoolChange),
     OtherRequest,
 }
 
@@ -244,6 +253,9 @@ pub(crate) struct Claim {
     pub(crate) priority: u8,
     /// Small numbers mean a claim for any of the locks, and the first one to try.
     pub(crate) any: u8,
+    /// Only for a claim for any, like `search`.
+    pub(crate) count: Option<u8>,
+    pub(crate) search: Option<u64>,
     pub(crate) tolerates: u8,
     /// Small numbers mean an owner.
     pub(crate) owner: u8,
@@ -471,6 +483,8 @@ fn claim(mood: Contention) -> impl Strategy<Value = Claim> {
             delay,
             priority,
             any,
+            count: None,
+            search: None,
             tolerates,
             owner,
         },

@@ -64,7 +64,7 @@ impl Pace {
     fn limits(self) -> Limits {
         let limits = Limits {
             locks: 36,
-            rules: 5,
+            rules: 6,
             queue_items: 12,
             selectors: 4,
             ..Limits::default()
@@ -254,6 +254,7 @@ const CASES: &[&str] = &[
     "a limit withdraws the offer of an item",
     "a limit withdraws the offer of permits",
     "a maximum is below its use",
+    "a rate stops a claim that its stricter override admits",
     "a release puts an item back",
     "a successor ends the attempts at an item",
     "a taint withdraws the offer of a lock",
@@ -291,6 +292,7 @@ const CASES: &[&str] = &[
     "refused: quota of selectors",
     "wait ended: refused: limited",
     "wait ended: refused: no-item",
+    "wait ended: refused: tainted",
     "work is left",
 ];
 

@@ -2,11 +2,11 @@
 
 use super::metadata::tags_of;
 use super::{Clients, command, zone_of};
-use crate::strategy::Claim;
+use crate::strategy::{Claim, LONGEST_LEASE, PoolChange};
 use bytes::Bytes;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
-use tenure_core::base::limits::{GRACE_MS_MIN, PRIORITY_MAX};
+use tenure_core::base::limits::{GRACE_MS_MIN, LEASE_MS_MAX, PRIORITY_MAX};
 use tenure_core::protocol::command::{
     Acquire, Command, Convert, Lifetime, Mode, Operation, RetryIdentity,
 };
@@ -42,6 +42,9 @@ impl Clients {
             1 | 2 => Lifetime::Lease {
                 ttl_ms: ttl_of(claim.life),
             },
+            LONGEST_LEASE => Lifetime::Lease {
+                ttl_ms: LEASE_MS_MAX,
+            },
             6.. => Lifetime::Fixed {
                 ms: ttl_of(claim.life),
             },
@@ -60,7 +63,9 @@ impl Clients {
         let claim = Acquire {
             parts: LockSet::new(parts)
                 .expect("a claim")
-                .with_owner(owner.map(|it| Bytes::from(*it))),
+                .with_owner(owner.map(|it| Bytes::from(*it)))
+                .with_count(claim.count.filter(|_| any.is_some()))
+                .with_search_hash(claim.search.filter(|_| any.is_some())),
             life,
             wait_ms: wait_of(claim.wait),
             holder: Bytes::from(format!("holder {}", self.command_ids + 1)),
@@ -71,6 +76,18 @@ impl Clients {
             any,
         };
         command(zone, client, Operation::Acquire(claim))
+    }
+
+    /// The locks of a claim for any, as its retry names them.
+    pub(super) fn changed_pool(&self, first: &LockSet, change: PoolChange) -> LockSet {
+        match change {
+            PoolChange::Search(hash) => first.clone().with_search_hash(hash),
+            PoolChange::Count(count) => first.clone().with_count(Some(count)),
+            PoolChange::Candidates => {
+                let all = LockSet::alike(self.known.keys.clone(), first.first().mode);
+                all.expect("different locks").with_options_of(first)
+            }
+        }
     }
 
     /// Keys of a grant, and rarely one that it does not have.
@@ -131,6 +148,13 @@ const fn delay_of(choice: u8) -> u64 {
 
 pub(super) const fn ttl_of(choice: u8) -> u64 {
     [500, 1200, 3000, 10_000, 30_000, 600_000][choice as usize % 6]
+}
+
+pub(super) const fn lease_of(choice: u8) -> u64 {
+    match choice {
+        LONGEST_LEASE => LEASE_MS_MAX,
+        _ => ttl_of(choice),
+    }
 }
 
 /// Some are longer than the ttl of a session.

@@ -1,12 +1,12 @@
 //! Invalid requests, each with a single error.
 
 use super::{Clients, cause, zone_of};
-use crate::strategy::{INVALID_KINDS, Sender};
+use crate::strategy::{INVALID_KINDS, INVALID_SHARING_KINDS, Sender};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, SessionId};
 use tenure_core::base::limits::{
-    FIXED_MS_MAX, GRACE_MS_MIN, LOCK_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX, TTL_MS_MAX,
-    TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
+    FIXED_MS_MAX, GRACE_MS_MIN, LEASE_MS_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX,
+    TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::protocol::command::{
     Acquire, Command, Convert, Force, Lifetime, Mode, Operation, Write,
@@ -25,8 +25,10 @@ impl Clients {
         let key = self.known.keys[0].clone();
         let operation = if kind < CLAIMS {
             Operation::Acquire(invalid_claim(key, kind))
-        } else {
+        } else if kind < INVALID_KINDS {
             invalid_operation(key, kind)
+        } else {
+            invalid_sharing(key, kind - INVALID_KINDS)
         };
         let sender = if kind == OF_NO_SESSION {
             &Sender::Anonymous
@@ -43,7 +45,7 @@ fn invalid_claim(key: Key, kind: u8) -> Acquire {
     let fixed = |ms| Lifetime::Fixed { ms };
     match kind {
         0 => claim.life = lease(TTL_MS_MIN - 1),
-        1 => claim.life = lease(TTL_MS_MAX + 1),
+        1 => claim.life = lease(LEASE_MS_MAX + 1),
         2 => claim.wait_ms = WAIT_MS_MAX + 1,
         3 => claim.parts = permits(key, 0, 3),
         4 => claim.parts = permits(key, 4, 3),
@@ -113,6 +115,35 @@ fn invalid_operation(key: Key, kind: u8) -> Operation {
 }
 
 const _: () = assert!(INVALID_KINDS == CLAIMS + 8);
+
+/// Only a lease may last longer than a day, and only a claim for any has a search.
+fn invalid_sharing(key: Key, kind: u8) -> Operation {
+    let fence = Fence::new(1);
+    match kind {
+        0 => Operation::OpenSession {
+            ttl_ms: TTL_MS_MAX + 1,
+            identifier: Bytes::new(),
+            threads: true,
+            grace_ms: None,
+        },
+        1 => Operation::ReleaseAtLeast {
+            key,
+            fence,
+            at_least_ms: TTL_MS_MAX + 1,
+        },
+        2 => Operation::Renew {
+            key,
+            fence,
+            ttl_ms: Some(LEASE_MS_MAX + 1),
+        },
+        _ => {
+            let parts = LockSet::one(key, Mode::Exclusive).with_search_hash(Some(1));
+            Operation::Acquire(Acquire::of(parts, Lifetime::Static))
+        }
+    }
+}
+
+const _: () = assert!(INVALID_SHARING_KINDS == 4);
 
 fn permits(key: Key, n: u32, capacity: u32) -> LockSet {
     LockSet::one(key, Mode::Permits { n, capacity })

@@ -3,11 +3,14 @@
 use super::metadata::tags_of;
 use super::{Clients, zone_of};
 use crate::observe::Observation;
-use crate::strategy::{TaintSpec, TaintTarget};
+use crate::strategy::{EditSpec, LARGEST_TAG, TaintSpec, TaintTarget};
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
+use tenure_core::base::limits::TAGS_BYTES_MAX;
 use tenure_core::protocol::command::{Command, Operation, Write};
-use tenure_core::protocol::key::Key;
+use tenure_core::protocol::key::{Key, Value};
+use tenure_core::protocol::tag_edit::TagEdit;
+use tenure_core::protocol::tags::Tags;
 
 /// Prefixes of all paths, of two, of one, and of none.
 const PREFIXES: [&str; 5] = ["", "dev/", "dev/a", "po", "dev/a/"];
@@ -61,6 +64,25 @@ impl Clients {
         Some(self.command_from(&spec.sender, zone, operation))
     }
 
+    pub(super) fn edit_command(&mut self, spec: &EditSpec) -> Option<Command> {
+        let (zone, key) = self.taint_target(spec.target)?;
+        let set = match spec.set {
+            LARGEST_TAG => largest_tag(),
+            choice => tags_of(choice),
+        };
+        let edit = match spec.is_of_taints {
+            true => TagEdit::taints(key, set),
+            false => TagEdit::labels(key, set),
+        };
+        let removed = tags_of(spec.removed).pairs().into_iter();
+        let edit = edit.removing(&Vec::from_iter(removed.map(|(name, _)| name)));
+        Some(self.command_from(
+            &spec.sender,
+            zone,
+            Operation::EditTags(edit.expect("names")),
+        ))
+    }
+
     fn taint_target(&self, target: TaintTarget) -> Option<(ZoneId, Key)> {
         let key = match target {
             TaintTarget::Offered(nth) => return pick(&self.taint_candidates.offered, nth),
@@ -77,6 +99,12 @@ impl Clients {
         };
         Some((zone_of(0), key))
     }
+}
+
+/// It leaves no room for another one.
+fn largest_tag() -> Tags {
+    let tag = |len| Tags::of(&[("old", Value::Bytes(vec![0; len]))]).ok();
+    (0..TAGS_BYTES_MAX).rev().find_map(tag).expect("a tag")
 }
 
 fn pick<T: Clone>(all: &[T], nth: u8) -> Option<T> {

@@ -1,6 +1,7 @@
-//! What a claim gets: all of its locks, or one of them if any is enough.
+//! What a claim gets: all of its locks, or as many as its count if any are enough.
 
 use super::{Checked, Ledger, Step, WaitingClaim, ensure};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{TicketId, ZoneId};
 use tenure_core::machine::TicketView;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
@@ -13,9 +14,9 @@ impl Ledger {
     /// that it does not tolerate.
     pub(super) fn check_grant_matches_claim(&self, claim: &Acquire, grant: &Grant) -> Checked {
         let details = || format!("{grant:?} of {claim:?}");
+        let count = claim.any.map(|_| claim.parts.wanted_count());
         // A re-entrant claim may get more locks, which its session had already.
-        let whole =
-            grant.entered > 1 || is_complete_grant(&claim.parts, claim.any.is_some(), &grant.parts);
+        let whole = grant.entered > 1 || is_complete_grant(&claim.parts, count, &grant.parts);
         ensure(whole, "all or nothing, or one of many", details)?;
         // A session that holds a lock keeps it in spite of taints, and may enter it again.
         let mut parts = grant.parts.iter();
@@ -24,20 +25,43 @@ impl Ledger {
         ensure(may, "taints keep claims out", details)
     }
 
-    /// The locks in whose queues a claim waits from now on.
+    /// The locks that a new claim may come to wait for. From level 5 on, a claim for any drops the untainted
+    /// ones that its owner holds.
+    pub(super) fn candidates(&self, zone: ZoneId, claim: &Acquire) -> Option<LockSet> {
+        let drops_owned = claim.any.is_some() && self.level >= Level::VERSION_0_4;
+        let owner = claim.parts.owner().filter(|_| drops_owned);
+        let is_owned = |part: &Part| {
+            let mut live = self
+                .held
+                .iter()
+                .filter(|it| it.zone == zone && !self.is_over(it.session, it.ends));
+            owner.is_some()
+                && live.any(|it| it.owner.as_ref() == owner && it.parts.of(&part.key).is_some())
+        };
+        let stays =
+            |it: &&Part| !is_owned(it) || !self.tolerates_taints(zone, &claim.tolerates, it);
+        LockSet::new(claim.parts.iter().filter(stays).cloned().collect()).ok()
+    }
+
+    /// The locks in whose queues a claim waits from now on. `None` if they are too few.
     pub(super) fn awaited_locks(&self, zone: ZoneId, claim: &Acquire) -> Option<LockSet> {
         let tolerated = |part: &&Part| self.tolerates_taints(zone, &claim.tolerates, part);
-        let open: Vec<Part> = claim.parts.iter().filter(tolerated).cloned().collect();
-        let all = open.len() == claim.parts.count();
-        LockSet::new(open)
-            .ok()
-            .filter(|_| all || claim.any.is_some())
+        let candidates = self.candidates(zone, claim)?;
+        let open: Vec<Part> = candidates.iter().filter(tolerated).cloned().collect();
+        let needed = claim
+            .any
+            .map_or(claim.parts.count(), |_| claim.parts.wanted_count());
+        LockSet::new(open).ok().filter(|it| it.count() >= needed)
     }
 }
 
-/// Whether these are all locks that a claim should get.
-pub(super) fn is_complete_grant(requested: &LockSet, any: bool, granted: &LockSet) -> bool {
-    let count = if any { 1 } else { requested.count() };
+/// Whether these are all locks that a claim should get. Only a claim for any has a `count`.
+pub(super) fn is_complete_grant(
+    requested: &LockSet,
+    count: Option<usize>,
+    granted: &LockSet,
+) -> bool {
+    let count = count.unwrap_or(requested.count());
     let named = |part: &Part| requested.of(&part.key).is_some();
     granted.count() == count && granted.iter().all(named)
 }
@@ -53,7 +77,7 @@ impl WaitingClaim {
         let seen = step.after.ticket(self.zone, self.id);
         let seen = seen.map(|view| &view.parts);
         let had = seen.or_else(|| granted_to(step, self.id));
-        if let Some(had) = had.filter(|had| is_complete_grant(&self.parts, true, had)) {
+        if let Some(had) = had.filter(|had| is_complete_grant(&self.parts, Some(self.count), had)) {
             self.parts = had.clone();
             self.any = false;
         }
@@ -68,12 +92,12 @@ impl WaitingClaim {
         }
     }
 
-    /// Whether a claim must be served if `is_free` holds for its locks: for all, or for one if any
-    /// is enough.
+    /// Whether a claim must be served if `is_free` holds for its locks: for all, or for as many as
+    /// its count.
     pub(super) fn is_due(&self, ticket: &TicketView, is_free: impl Fn(&Part) -> bool) -> bool {
         let mut parts = ticket.parts.iter();
         if self.any {
-            parts.any(is_free)
+            parts.filter(|it| is_free(it)).count() >= self.count
         } else {
             parts.all(is_free)
         }
@@ -84,7 +108,7 @@ impl WaitingClaim {
         let before = self.parts.iter().map(|part| before(&part.key));
         let before: Option<Vec<usize>> = before.collect();
         let before = before?.into_iter();
-        if self.any {
+        if self.any_of.is_some() {
             before.min()
         } else {
             Some(before.sum())

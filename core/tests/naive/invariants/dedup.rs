@@ -71,10 +71,17 @@ impl Ledger {
             (RetryName::Number(..), _) => None,
             (RetryName::Key(_), _) => Some(retention_end(self.now)),
         };
+        let mut operation = command.operation.clone();
+        // The first attempt is forgotten here, and may have had no search.
+        if let (Operation::Acquire(claim), Answer::Granted(grant)) = (&mut operation, answer)
+            && grant.replayed
+        {
+            claim.parts = claim.parts.clone().with_search_hash(None);
+        }
         self.requests.push(Request {
             zone: command.zone,
             name,
-            operation: command.operation.clone(),
+            operation,
             answer: answer.clone(),
             until: retained_until,
         });

@@ -6,6 +6,7 @@ use super::queue_order::Arrival;
 use super::revoked::was_revoked_before;
 use super::waiter_presence::ClientPresence;
 use super::{Checked, Ledger, LiveGrant, LiveSession, Step, WaitingClaim, command_of, ensure};
+use bytes::Bytes;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
@@ -147,7 +148,9 @@ impl Ledger {
                 self.on_configured(command, *mark);
                 Ok(())
             }
-            Answer::Written { version } => self.on_written(command, *version),
+            Answer::Written { version } | Answer::TagsEdited { version, .. } => {
+                self.on_written(command, answer, *version)
+            }
             Answer::Converted { fence } => self.on_downgrade(command, *fence),
             Answer::Forced {
                 fence,
@@ -167,7 +170,12 @@ impl Ledger {
             self.check_zone_open(command.zone)?;
         }
         self.check_grant_matches_claim(claim, grant)?;
-        self.on_grant(session_of(command.client), claim.life, grant)
+        self.on_grant(
+            session_of(command.client),
+            claim.parts.owner().cloned(),
+            claim.life,
+            grant,
+        )
     }
 
     fn on_session_opened(&mut self, command: &Command, id: SessionId, ttl_ms: u64) -> Checked {
@@ -199,7 +207,13 @@ impl Ledger {
     }
 
     /// Checks that a grant is new, or that its own session entered it again.
-    fn on_grant(&mut self, requester: Option<SessionId>, life: Lifetime, grant: &Grant) -> Checked {
+    fn on_grant(
+        &mut self,
+        requester: Option<SessionId>,
+        owner: Option<Bytes>,
+        life: Lifetime,
+        grant: &Grant,
+    ) -> Checked {
         let details = || format!("{grant:?}");
         if let Some(held) = self.held_mut(grant.zone, grant.fence) {
             let once_more = held.entered > 0 && grant.entered == held.entered + 1;
@@ -223,6 +237,7 @@ impl Ledger {
         self.held.push(LiveGrant {
             zone: grant.zone,
             fence: grant.fence,
+            owner,
             parts: grant.parts.clone(),
             session: grant.session,
             life: grant.life,
@@ -282,11 +297,13 @@ impl Ledger {
         };
         // Before 0.3, a waiting claim keeps neither its tolerations nor its tainted alternatives.
         let kept = claim.filter(|_| self.level >= Level::VERSION_0_3);
-        let requested = kept.map_or(&parts, |it| &it.parts);
+        let candidates = kept.and_then(|it| self.candidates(command.zone, it));
+        let requested = candidates.as_ref().unwrap_or(&parts);
         let waiting = WaitingClaim {
             zone: command.zone,
             id: ticket,
-            has_owner: claim.is_some_and(|it| it.parts.owner().is_some()),
+            count: claim.map_or(1, |it| it.parts.wanted_count()),
+            owner: claim.and_then(|it| it.parts.owner().cloned()),
             any_of: any.then(|| requested.clone()),
             has_met_taint: requested.count() > parts.count(),
             parts,
@@ -378,6 +395,9 @@ impl Ledger {
                 format!("{ticket}: {ends}, {now}")
             })?;
         }
+        if let Answer::Refused(Refusal::Tainted { .. }) = answer {
+            self.review.check_may_refuse(&waiting)?;
+        }
         if *answer == Answer::Refused(Refusal::Cancelled) {
             self.check_waiter_keeps_claim(step, &waiting)?;
         }
@@ -410,14 +430,16 @@ impl Ledger {
                 .any_of
                 .as_ref()
                 .filter(|_| waiting.needs_offer_in_session() || self.review.concerns(ticket));
-            let whole = is_complete_grant(&waiting.parts, waiting.any, &grant.parts)
-                || again.is_some_and(|all| is_complete_grant(all, true, &grant.parts));
+            let count = Some(waiting.count);
+            let whole =
+                is_complete_grant(&waiting.parts, count.filter(|_| waiting.any), &grant.parts)
+                    || again.is_some_and(|all| is_complete_grant(all, count, &grant.parts));
             ensure(whole, "all or nothing, or one of many", || {
                 format!("{grant:?} of {:?}", waiting.parts)
             })?;
         }
         self.check_static_lifetime(step, &waiting, grant)?;
-        self.on_grant(waiting.session, waiting.life, grant)
+        self.on_grant(waiting.session, waiting.owner, waiting.life, grant)
     }
 
     /// Checks that a loss is reported once, and not too early unless an operator took the lock.

@@ -41,6 +41,7 @@ impl Ledger {
             return ensure(false, "a grant has one adopter", details);
         };
         held.fence = grant.fence;
+        held.owner = None;
         held.renewals = 0;
         held.since = now;
         if let Lifetime::Lease { ttl_ms } = grant.life {

@@ -1,10 +1,14 @@
 //! What is written on a lock stays until it is overwritten, whichever client holds the lock.
 
 use super::{Checked, Ledger, Step, ensure};
-use crate::model::taints::{taints_apply, tolerates_all, write_of};
+use crate::model::tag_edits::{
+    answered_write, named_taints_among, tags_after, tags_before, taints_named_by,
+};
+use crate::model::taints::{taints_apply, tolerates_all};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version, ZoneId};
-use tenure_core::protocol::command::{Command, Write};
+use tenure_core::protocol::answer::Answer;
+use tenure_core::protocol::command::{Command, Operation, Write};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::Part;
 use tenure_core::protocol::tags::Tags;
@@ -15,12 +19,19 @@ pub(super) struct LockMetadata {
     zone: ZoneId,
     key: Key,
     view: MetadataView,
+    /// Those of its taints that were set by name.
+    named_taints: Tags,
 }
 
 impl Ledger {
-    pub(super) fn on_written(&mut self, command: &Command, version: Version) -> Checked {
+    pub(super) fn on_written(
+        &mut self,
+        command: &Command,
+        answer: &Answer,
+        version: Version,
+    ) -> Checked {
         let details = || format!("{command:?}: {version}");
-        let Some(write) = &write_of(&command.operation) else {
+        let Some(write) = &answered_write(&command.operation, answer) else {
             return ensure(false, "only a write is answered as written", details);
         };
         let (zone, key) = (command.zone, &write.key);
@@ -35,6 +46,19 @@ impl Ledger {
             .map_or(0, |metadata| metadata.version.get());
         let knew = write.expect.is_none_or(|seen| seen.get() == was);
         ensure(knew, "no writer undoes what it has not seen", details)?;
+        if let (Operation::EditTags(edit), Answer::TagsEdited { old, new, .. }) =
+            (&command.operation, answer)
+        {
+            let is_exact = *old == tags_before(edit, metadata.as_ref())
+                && Some(new) == tags_after(edit, old).as_ref();
+            ensure(is_exact, "an edit changes only what it names", details)?;
+        }
+        let before = self
+            .written
+            .iter()
+            .find(|it| it.zone == zone && it.key == *key);
+        let named_before = before.map_or(Tags::NONE, |it| it.named_taints.clone());
+        let named_now = taints_named_by(&command.operation);
         self.written
             .retain(|one| (one.zone, &one.key) != (zone, key));
         let Some(metadata) = apply_write(metadata, write, version) else {
@@ -50,6 +74,7 @@ impl Ledger {
         self.written.push(LockMetadata {
             zone,
             key,
+            named_taints: named_taints_among(&metadata.taints, &named_before, &named_now),
             view: metadata,
         });
         ensure(new, "versions only grow", details)
@@ -76,6 +101,18 @@ impl Ledger {
     pub(super) fn tolerates_taints(&self, zone: ZoneId, tolerated: &Tags, part: &Part) -> bool {
         let here = self.written.iter().filter(|one| one.zone == zone);
         here.filter(|one| !tolerates_all(tolerated, &one.view.taints))
+            .all(|one| !taints_apply(&one.key, &part.key))
+    }
+
+    /// The same for the taints that were set by name.
+    pub(super) fn tolerates_named_taints(
+        &self,
+        zone: ZoneId,
+        tolerated: &Tags,
+        part: &Part,
+    ) -> bool {
+        let here = self.written.iter().filter(|one| one.zone == zone);
+        here.filter(|one| !tolerates_all(tolerated, &one.named_taints))
             .all(|one| !taints_apply(&one.key, &part.key))
     }
 

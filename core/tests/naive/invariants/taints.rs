@@ -5,9 +5,10 @@
 
 use super::queue_order::Arrival;
 use super::{Checked, Ledger, Step, WaitingClaim, ensure};
-use crate::model::taints::{taints_apply, tolerates_all, write_of};
+use crate::model::tag_edits::{answered_write, taints_named_by};
+use crate::model::taints::{taints_apply, tolerates_all};
 use tenure_core::base::ids::{TicketId, ZoneId};
-use tenure_core::protocol::answer::{Answer, Event, Grant};
+use tenure_core::protocol::answer::{Event, Grant};
 use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
@@ -18,6 +19,8 @@ use tenure_core::protocol::tags::Tags;
 pub(super) struct TaintReview {
     /// The old and the new taints of the locks and prefixes that were written since no work was left.
     changes: Vec<ChangedTaints>,
+    /// The taints that were set by name in that time.
+    named: Vec<ChangedTaints>,
     /// The claims that these concern, with their turns before this entry. They may have ended.
     claims: Vec<(TicketId, Arrival)>,
     /// The grants to waiting claims since the last answer.
@@ -30,6 +33,21 @@ struct ChangedTaints {
     zone: ZoneId,
     key: Key,
     taints: Tags,
+}
+
+impl ChangedTaints {
+    /// Whether a claim does not tolerate them, and they apply to one of its locks.
+    fn concerns(&self, claim: &WaitingClaim) -> bool {
+        let requested = claim.any_of.as_ref().unwrap_or(&claim.parts);
+        self.zone == claim.zone
+            && claim
+                .tolerates
+                .as_ref()
+                .is_some_and(|it| !tolerates_all(it, &self.taints))
+            && requested
+                .iter()
+                .any(|part| taints_apply(&self.key, &part.key))
+    }
 }
 
 struct QueuedGrant {
@@ -57,19 +75,16 @@ impl TaintReview {
 
     /// Notes a claim if it does not tolerate the old or the new taints of one of its locks.
     pub(super) fn add_if_concerned(&mut self, claim: &WaitingClaim) {
-        let Some(tolerated) = &claim.tolerates else {
-            return;
-        };
-        let requested = claim.any_of.as_ref().unwrap_or(&claim.parts);
-        let concerns = |change: &ChangedTaints| {
-            let mut parts = requested.iter();
-            change.zone == claim.zone
-                && !tolerates_all(tolerated, &change.taints)
-                && parts.any(|part| taints_apply(&change.key, &part.key))
-        };
-        if self.changes.iter().any(concerns) {
+        if self.changes.iter().any(|it| it.concerns(claim)) {
             self.claims.push((claim.id, claim.arrival));
         }
+    }
+
+    /// Checks a wait that a taint has ended.
+    pub(super) fn check_may_refuse(&self, claim: &WaitingClaim) -> Checked {
+        let has_reason = claim.any_of.is_none() && self.named.iter().any(|it| it.concerns(claim));
+        let promise = "only a taint by name ends a wait, and none for any lock";
+        ensure(has_reason, promise, || claim.id.to_string())
     }
 }
 
@@ -78,9 +93,8 @@ impl Ledger {
     pub(super) fn begin_taint_review(&mut self, step: &Step<'_>) {
         for event in step.events {
             if let Event::Answered { answer, .. } = event
-                && let Answer::Written { .. } = answer
                 && let Some(command) = step.input.command_of(event)
-                && let Some(write) = write_of(&command.operation)
+                && let Some(write) = answered_write(&command.operation, answer)
                 && let Some(new) = write.taints
             {
                 let old = self.metadata(command.zone, &write.key);
@@ -91,6 +105,11 @@ impl Ledger {
                     taints,
                 });
                 self.review.changes.extend(changes);
+                self.review.named.push(ChangedTaints {
+                    zone: command.zone,
+                    key: write.key,
+                    taints: taints_named_by(&command.operation),
+                });
             }
         }
         self.review.has_answer = false;
@@ -103,6 +122,7 @@ impl Ledger {
     pub(super) fn end_taint_review_if_settled(&mut self, step: &Step<'_>) {
         if step.settled {
             self.review.changes.clear();
+            self.review.named.clear();
         }
     }
 
@@ -166,7 +186,7 @@ impl Ledger {
     }
 
     /// Checks that a claim is set aside if and only if it waits for a tainted lock, and that a claim for
-    /// any lock does that only if it has no other.
+    /// any lock does that only if it has too few others.
     pub(super) fn check_claims_follow_taints(&self, step: &Step<'_>) -> Checked {
         for claim in &self.waiting {
             let view = step.after.ticket(claim.zone, claim.id);
@@ -179,12 +199,20 @@ impl Ledger {
                 tolerated.any(|it| !self.tolerates_taints(claim.zone, it, part))
             };
             let tainted = view.parts.iter().filter(is_tainted).count();
-            let has_other = claim.any_of.is_some() && tainted < view.parts.count();
+            let has_other = claim.any_of.is_some() && tainted + claim.count <= view.parts.count();
             let follows = match view.is_tainted {
                 true => tainted > 0 && !has_other && !view.offered,
                 false => tainted == 0,
             };
             ensure(follows, "a claim waits aside for a tainted lock", || {
+                format!("{}: {view:?}", claim.id)
+            })?;
+            let may_stay = |part: &Part| {
+                let mut tolerated = claim.tolerates.iter();
+                tolerated.all(|it| self.tolerates_named_taints(claim.zone, it, part))
+            };
+            let stays = claim.any_of.is_some() || view.parts.iter().all(may_stay);
+            ensure(stays, "a taint by name ends waits for named locks", || {
                 format!("{}: {view:?}", claim.id)
             })?;
         }

@@ -58,7 +58,7 @@ impl WaitingClaim {
     /// A session's claim for a static lock is offered the lock, and may return to the queue
     /// without an event.
     pub(super) fn needs_offer_in_session(&self) -> bool {
-        self.session.is_some() && self.life == Lifetime::Static && !self.has_owner
+        self.session.is_some() && self.life == Lifetime::Static && self.owner.is_none()
     }
 
     /// A session's claim has lost its client, and keeps its position without one.
@@ -189,7 +189,8 @@ impl Ledger {
                 })?;
                 waiting.parts.clone_from(&view.parts);
                 // It stays a claim for any while it skips tainted locks.
-                waiting.any = view.parts.count() > 1 || waiting.has_met_taint && !view.offered;
+                waiting.any =
+                    view.parts.count() > waiting.count || waiting.has_met_taint && !view.offered;
             }
         }
         Ok(())

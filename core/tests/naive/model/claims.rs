@@ -46,7 +46,7 @@ impl Zone {
         {
             return answer;
         }
-        let open = self.tolerated_locks(claim);
+        let open = self.open_locks(claim);
         let mut closed = open.clone().err().unwrap_or_default();
         if self.access != Access::Open {
             closed.push(Answer::Refused(Refusal::ZoneClosed));
@@ -56,6 +56,7 @@ impl Zone {
             Ok(_) | Err(_) => return reported_or_first(&closed, reported).expect("a reason"),
         };
         let mut ticket = ticket((session, callers), claim, parts, now, reported);
+        ticket.count = self.count_of(claim);
         if ticket.holder.is_empty() {
             ticket.holder = self.default_holder_name(session);
         }
@@ -86,7 +87,7 @@ impl Zone {
             return Answer::Granted(self.grant(&served, now, MachineChoices::fence(reported)));
         }
         if self.level >= Level::VERSION_0_3 {
-            ticket.keep_tolerations(claim);
+            self.keep_tolerations(&mut ticket, claim);
         }
         self.enqueue(ticket)
     }
@@ -120,9 +121,7 @@ impl Zone {
         now: Nanos,
         reported: Option<&Answer>,
     ) -> Refusal {
-        let is_free = |part: &Part| {
-            self.is_first_in_queue(ticket, &part.key) && self.is_compatible(part, ticket.converts)
-        };
+        let is_free = |part: &Part| self.is_free_for(ticket, part);
         self.held_refusal_except(ticket, ticket.converts, is_free, now, reported)
     }
 
@@ -409,6 +408,7 @@ fn ticket(
     Ticket {
         id: MachineChoices::ticket(reported),
         any: first_choice(claim, &parts),
+        count: None,
         parts,
         life: claim.life,
         session,

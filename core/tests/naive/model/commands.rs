@@ -4,6 +4,7 @@
 use super::claims::{Usage, reported_or_first, session_of};
 use super::dedup::invalid;
 use super::machine_choices::MachineChoices;
+use super::tag_edits::is_valid_edit;
 use super::taints::write_of;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
 use crate::event_names::refusal_name;
@@ -12,8 +13,8 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId};
 use tenure_core::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, KILLED_SESSIONS_MAX,
-    LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
-    TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
+    LEASE_MS_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
+    REASON_BYTES_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::Access;
@@ -25,6 +26,8 @@ use tenure_core::protocol::command::{
 };
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
+use tenure_core::protocol::tag_edit::TagEdit;
+use tenure_core::protocol::tags::Tags;
 
 impl Zone {
     pub(super) fn execute_operation(
@@ -85,7 +88,12 @@ impl Zone {
             Operation::Force(force) => self.force(force, now, limits, reported, emitted),
             Operation::Write(_) | Operation::TaintPrefix { .. } => {
                 let write = write_of(&command.operation).expect("it writes");
-                let answer = self.write(&write, limits, reported);
+                let answer = self.write(&write, &Tags::NONE, limits, reported);
+                self.review_taints(now, limits, seen, emitted);
+                answer
+            }
+            Operation::EditTags(edit) => {
+                let answer = self.edit_tags(edit, limits, reported);
                 self.review_taints(now, limits, seen, emitted);
                 answer
             }
@@ -404,7 +412,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
     let operation = match &command.operation {
         Operation::Acquire(claim) => is_valid_claim(claim, command.client),
         Operation::ReleaseAtLeast { at_least_ms, .. } => *at_least_ms <= TTL_MS_MAX,
-        Operation::Renew { ttl_ms, .. } => ttl_ms.is_none_or(is_valid_ttl),
+        Operation::Renew { ttl_ms, .. } => ttl_ms.is_none_or(is_valid_lease),
         Operation::OpenSession {
             ttl_ms,
             identifier,
@@ -412,7 +420,9 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
             ..
         } => {
             let grace = grace_ms.is_none_or(|grace_ms| grace_ms >= GRACE_MS_MIN);
-            grace && is_valid_ttl(*ttl_ms) && identifier.len() <= IDENTIFIER_BYTES_MAX
+            grace
+                && (TTL_MS_MIN..=TTL_MS_MAX).contains(ttl_ms)
+                && identifier.len() <= IDENTIFIER_BYTES_MAX
         }
         Operation::Resize { capacity, .. } => is_valid_capacity(*capacity),
         Operation::Convert(convert) => is_valid_conversion(convert),
@@ -421,6 +431,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         }
         Operation::Kill(kill) => is_valid_cause(&kill.cause),
         Operation::Write(write) => is_valid_write(write),
+        Operation::EditTags(edit) => is_valid_edit(edit),
         Operation::TaintPrefix { prefix, .. } => prefix.path_prefix().is_some(),
         // Servers send these without a client.
         Operation::Detach { .. }
@@ -458,14 +469,18 @@ fn is_valid_claim(claim: &Acquire, client: RetryIdentity) -> bool {
         has_valid_modes(&claim.parts) && !(claim.reentrant && claim.parts.iter().any(by_number));
     let one = claim.any.is_none() || !(claim.reentrant || claim.parts.iter().any(by_number));
     let life = match claim.life {
-        Lifetime::Lease { ttl_ms } => is_valid_ttl(ttl_ms) && !claim.reentrant,
+        Lifetime::Lease { ttl_ms } => is_valid_lease(ttl_ms) && !claim.reentrant,
         Lifetime::Static => !claim.reentrant,
         Lifetime::Fixed { ms } => (TTL_MS_MIN..=FIXED_MS_MAX).contains(&ms) && !claim.reentrant,
         Lifetime::Session => session_of(client).is_some(),
     };
     let times = claim.wait_ms <= WAIT_MS_MAX && claim.delay_ms <= LOCK_DELAY_MS_MAX;
     let named = claim.priority <= PRIORITY_MAX && claim.holder.len() <= HOLDER_BYTES_MAX;
-    modes && one && life && times && named
+    let count = match claim.any {
+        Some(_) => (1..=claim.parts.count()).contains(&claim.parts.wanted_count()),
+        None => claim.parts.wanted_count() == 1 && claim.parts.search_hash().is_none(),
+    };
+    modes && one && count && life && times && named
 }
 
 fn is_valid_conversion(convert: &Convert) -> bool {
@@ -493,8 +508,8 @@ fn is_valid_cause(cause: &Cause) -> bool {
     cause.by.len() <= HOLDER_BYTES_MAX && (1..=REASON_BYTES_MAX).contains(&cause.reason.len())
 }
 
-fn is_valid_ttl(ttl_ms: u64) -> bool {
-    (TTL_MS_MIN..=TTL_MS_MAX).contains(&ttl_ms)
+fn is_valid_lease(ttl_ms: u64) -> bool {
+    (TTL_MS_MIN..=LEASE_MS_MAX).contains(&ttl_ms)
 }
 
 fn is_valid_capacity(capacity: u32) -> bool {
@@ -528,6 +543,10 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         }
         Operation::Resize { capacity, .. } => *capacity += 1,
         Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
+        Operation::EditTags(edit) => {
+            let other = Tags::from_text(r#"{old="other"}"#).expect("a label");
+            *edit = TagEdit::labels(keys[0].clone(), other);
+        }
         Operation::TaintPrefix { prefix, .. } => {
             *prefix = Key::for_path_prefix("other/").expect("a prefix");
         }
@@ -587,6 +606,7 @@ pub(crate) fn answer_name(answer: &Answer) -> &'static str {
         Answer::Resized { .. } => "resized",
         Answer::Written { version } if version.get() == 0 => "written: nothing is left",
         Answer::Written { .. } => "written",
+        Answer::TagsEdited { .. } => "edited",
         Answer::Passed { gate } if gate.get() == 0 => "gate taken away",
         Answer::Passed { .. } => "passed",
         Answer::Converted { .. } => "converted",

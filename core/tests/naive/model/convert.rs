@@ -65,6 +65,7 @@ impl Zone {
             delay_ms: grant.delay_ms,
             priority: 0,
             any: None,
+            count: None,
             converts: Some(fence),
             tolerates: None,
             is_blocked: false,

@@ -267,12 +267,15 @@ const fn is_remembered(operation: &Operation) -> bool {
 /// Whether a request may be a retry of another one.
 pub(crate) fn is_retry_of(first: &Operation, again: &Operation) -> bool {
     let (first, mut again) = (without_wait(first), without_wait(again));
-    // A retry for any of several locks may name other ones.
+    // A retry for any of several locks may name other ones, if the same search found them. An attempt
+    // below level 5 has no search.
     if let (Operation::Acquire(first), Operation::Acquire(again)) = (&first, &mut again)
         && first.any.is_some()
         && again.any.is_some()
         && modes_of(first) == modes_of(again)
         && first.parts.owner() == again.parts.owner()
+        && first.parts.wanted_count() == again.parts.wanted_count()
+        && [None, again.parts.search_hash()].contains(&first.parts.search_hash())
     {
         again.parts.clone_from(&first.parts);
         again.any = first.any;

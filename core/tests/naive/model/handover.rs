@@ -4,11 +4,13 @@ use super::claims::reported_or_first;
 use super::lock_delay::DelayedGrant;
 use super::machine_choices::MachineChoices;
 use super::{Grant, MS, Nanos, Ticket, Zone};
+use bytes::Bytes;
 use tenure_core::base::ids::Fence;
 use tenure_core::config::Access;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Force, Lifetime, RetryIdentity};
 use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::LockSet;
 
 impl Zone {
     fn grant_of(&self, key: &Key, fence: Fence) -> Option<Grant> {
@@ -19,11 +21,21 @@ impl Zone {
 
     /// The refusals of a claim whose owner holds one of its locks, by another grant than `ending`.
     pub(super) fn owned_refusals(&self, claim: &Ticket, ending: Option<Fence>) -> Vec<Answer> {
+        self.owned_refusals_at(claim.owner.as_ref(), &claim.parts, ending)
+    }
+
+    /// The same for only these locks.
+    pub(super) fn owned_refusals_at(
+        &self,
+        owner: Option<&Bytes>,
+        locks: &LockSet,
+        ending: Option<Fence>,
+    ) -> Vec<Answer> {
         let is_own = |grant: &Grant| {
-            grant.owner.is_some() && grant.owner == claim.owner && Some(grant.fence) != ending
+            grant.owner.is_some() && grant.owner.as_ref() == owner && Some(grant.fence) != ending
         };
         let own = self.blockers_of(is_own).into_iter();
-        let own = own.filter(|(key, _)| claim.parts.of(key).is_some());
+        let own = own.filter(|(key, _)| locks.of(key).is_some());
         own.map(|(_, one)| Answer::Refused(Refusal::Owned { by: vec![one] }))
             .collect()
     }
@@ -35,6 +47,9 @@ impl Zone {
         ticket: &Ticket,
         seen: &MachineChoices<'_>,
     ) -> Option<Answer> {
+        if ticket.may_own_other_candidates() {
+            return self.owned_refusal_of_chosen(ticket, seen);
+        }
         let refusals = self.owned_refusals(ticket, None);
         let reported = seen.end_so_far(ticket.id);
         let mut keys = ticket.parts.iter().map(|part| &part.key);
@@ -43,6 +58,26 @@ impl Zone {
         let was_served = ticket.any.is_some() && seen.locks_of(ticket.id).is_some();
         let is_due = self.grantable_locks(ticket, None).is_some() && !was_served;
         reported_or_first(&refusals, reported).filter(|_| is_early || is_due)
+    }
+
+    /// From level 5 on, a claim for any is refused only at its turn, and for a lock that it would get.
+    fn owned_refusal_of_chosen(
+        &self,
+        ticket: &Ticket,
+        seen: &MachineChoices<'_>,
+    ) -> Option<Answer> {
+        let chosen = self.grantable_locks(ticket, None)?;
+        let refusals = |locks: &LockSet| self.owned_refusals_at(ticket.owner.as_ref(), locks, None);
+        let free = ticket
+            .parts
+            .iter()
+            .filter(|it| self.is_free_for(ticket, it));
+        let free = LockSet::new(free.cloned().collect()).expect("the chosen ones are free");
+        match seen.end_so_far(ticket.id) {
+            Some(reported) if refusals(&free).contains(reported) => Some(reported.clone()),
+            _ if seen.locks_of(ticket.id).is_some() => None,
+            _ => refusals(&chosen).pop(),
+        }
     }
 
     /// The grant gets a new fence. A lease also starts its ttl again, but ends no earlier than before.

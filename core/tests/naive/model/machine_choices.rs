@@ -78,6 +78,15 @@ impl<'a> MachineChoices<'a> {
         found.map(|(.., view)| &view.parts)
     }
 
+    /// The same for the offer that follows the `emitted` events. Time and the first command may each
+    /// cause one, with no answer between them.
+    pub(super) fn next_locks_of(&self, of: TicketId, emitted: &[Event]) -> Option<&'a LockSet> {
+        let offer = Event::Offered { ticket: of };
+        let offers = |events: &[Event]| events.iter().filter(|it| **it == offer).count();
+        self.locks_of(of)
+            .filter(|_| offers(self.all) <= offers(emitted) + 1)
+    }
+
     /// Whether a wait ended with this grant.
     pub(super) fn was_granted(&self, fence: Fence) -> bool {
         self.all.iter().any(|event| match event {
@@ -103,7 +112,7 @@ impl<'a> MachineChoices<'a> {
 
     pub(super) fn version(answer: Option<&Answer>) -> Version {
         match answer {
-            Some(Answer::Written { version }) => *version,
+            Some(Answer::Written { version } | Answer::TagsEdited { version, .. }) => *version,
             _ => Version::new(NEVER),
         }
     }

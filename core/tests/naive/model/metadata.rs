@@ -3,6 +3,7 @@
 use super::Zone;
 use super::claims::reported_or_first;
 use super::machine_choices::MachineChoices;
+use super::tag_edits::named_taints_among;
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version};
 use tenure_core::machine::Limits;
@@ -26,9 +27,11 @@ pub(super) const BLANK: MetadataView = MetadataView {
 };
 
 impl Zone {
+    /// `named_now` are the taints that the command sets by name.
     pub(super) fn write(
         &mut self,
         write: &Write,
+        named_now: &Tags,
         limits: &Limits,
         reported: Option<&Answer>,
     ) -> Answer {
@@ -47,7 +50,8 @@ impl Zone {
             reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }
         let after = apply_write(before, write);
-        if !self.has_quota_for(key, &after, limits) {
+        let named = named_taints_among(&after.taints, &self.named_taints_of(key), named_now);
+        if !self.has_quota_for(key, &after, &named, limits) {
             let table = Table::Cards;
             reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }
@@ -60,20 +64,27 @@ impl Zone {
             BLANK.version
         };
         self.set_metadata(key, MetadataView { version, ..after });
+        self.named_taints.retain(|(of, _)| of != key);
+        self.named_taints.push((key.clone(), named));
         Answer::Written { version }
     }
 
+    /// Taints that were set by name count twice.
     pub(super) fn has_quota_for(
         &self,
         key: &Key,
         metadata: &MetadataView,
+        named_taints: &Tags,
         limits: &Limits,
     ) -> bool {
         let others = self.lock_metadata.iter().filter(|(of, _)| of != key);
         let others: usize = others
-            .map(|(of, metadata)| metadata_bytes(of, metadata))
+            .map(|(of, metadata)| {
+                metadata_bytes(of, metadata) + self.named_taints_of(of).as_bytes().len()
+            })
             .sum();
-        others + metadata_bytes(key, metadata) <= limits.metadata_bytes
+        others + metadata_bytes(key, metadata) + named_taints.as_bytes().len()
+            <= limits.metadata_bytes
     }
 
     /// Replaces what is written on a lock.

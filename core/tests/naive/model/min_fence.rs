@@ -29,7 +29,7 @@ impl Zone {
         }
         let gate = fence.unwrap_or(BLANK.gate);
         let after = MetadataView { gate, ..before };
-        if !self.has_quota_for(key, &after, limits) {
+        if !self.has_quota_for(key, &after, &self.named_taints_of(key), limits) {
             let table = Table::Cards;
             reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }

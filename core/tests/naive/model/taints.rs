@@ -1,5 +1,6 @@
 //! Taints on locks and on prefixes, and what a change of them does to the claims that wait.
 
+use super::claims::reported_or_first;
 use super::machine_choices::MachineChoices;
 use super::{Nanos, Ticket, Zone, ids};
 use core::mem::take;
@@ -94,6 +95,11 @@ impl Zone {
         let mut all = ids(self.tickets.iter(), |ticket| ticket.id);
         all.sort_unstable();
         for id in all {
+            let refusals = self.named_taint_refusals(self.ticket(id));
+            if let Some(answer) = reported_or_first(&refusals, seen.end_of(id)) {
+                self.end_ticket(id, answer, now, emitted);
+                continue;
+            }
             self.apply_taints(id, now, limits);
             self.refuse_deadlocked((now, limits), seen, emitted);
             self.end_wait_if_over(id, now, seen, emitted);
@@ -118,8 +124,8 @@ impl Zone {
         }
     }
 
-    /// Lets a claim for any lock join the queues of its untainted locks and leave the others. If all are
-    /// tainted, it stays where it is.
+    /// Lets a claim for any lock join the queues of its untainted locks and leave the others. If fewer
+    /// than its count are untainted, it leaves none.
     fn wait_for_untainted_locks(&mut self, id: TicketId, limits: &Limits) {
         let Some(tolerated) = self.ticket(id).tolerates.clone() else {
             return;
@@ -133,7 +139,9 @@ impl Zone {
         let open = tainted.extract_if(.., |it| is_open(self, &it.key));
         let open = LockSet::new(open.collect());
         let ticket = self.ticket_mut(id);
-        if let Ok(open) = open {
+        if let Ok(open) = open
+            && open.count() >= ticket.wanted()
+        {
             ticket.parts = open;
             skipped.extend(tainted);
             skipped.sort_by(|one, other| one.key.cmp(&other.key));

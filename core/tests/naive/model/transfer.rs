@@ -39,9 +39,13 @@ impl Zone {
         let heir = self.transfer_target(&grant, to).cloned();
         let gets = match &heir {
             None => Err(vec![Answer::Refused(Refusal::NoSuchTicket)]),
-            Some(heir) => self.transferable_locks(heir, &grant, now, seen, reported),
+            Some(heir) => self.transferable_locks(heir, &grant, now, reported),
         };
-        let owned = |heir| self.owned_refusals(heir, Some(grant.fence));
+        let owned = |heir: &Ticket| match &gets {
+            _ if !heir.may_own_other_candidates() => self.owned_refusals(heir, Some(grant.fence)),
+            Ok(chosen) => self.owned_refusals_at(heir.owner.as_ref(), chosen, Some(grant.fence)),
+            Err(_) => Vec::new(),
+        };
         reasons.extend(heir.iter().flat_map(owned));
         reasons.extend(heir.iter().flat_map(|heir| self.taint_refusals_of(heir)));
         reasons.extend(gets.clone().err().into_iter().flatten());
@@ -72,13 +76,13 @@ impl Zone {
     }
 
     /// Whether the chosen claim can get its locks. It goes ahead of the queues for the locks of the
-    /// grant, but must be the next for all others. If any lock is enough, it gets one of the grant.
+    /// grant, but must be the next for all others. A claim for any gets at least one lock of the grant,
+    /// and others only to reach its count.
     fn transferable_locks(
         &self,
         heir: &Ticket,
         grant: &Grant,
         now: Nanos,
-        seen: &MachineChoices<'_>,
         reported: Option<&Answer>,
     ) -> Result<LockSet, Vec<Answer>> {
         let ends = Some(grant.fence);
@@ -98,11 +102,18 @@ impl Zone {
             if own.iter().any(|(key, _)| *key == part.key) {
                 return false;
             }
-            let next = is_transferred(part)
-                || (heir.any.is_none() && self.is_first_in_queue(heir, &part.key));
+            let next = is_transferred(part) || self.is_first_in_queue(heir, &part.key);
             next && (self.is_compatible(part, ends) || takes_over(part))
         };
-        heir.choose(is_free, seen.locks_of(heir.id)).ok_or_else(|| {
+        let needed = match heir.any {
+            Some(_) => heir.wanted(),
+            None => heir.parts.count(),
+        };
+        let mut free = Vec::from_iter(heir.parts.iter().filter(|it| is_free(it)).cloned());
+        free.sort_by_key(|part| !is_transferred(part));
+        let chosen = free.get(..needed).filter(|it| is_transferred(&it[0]));
+        let chosen = chosen.and_then(|it| LockSet::new(it.to_vec()).ok());
+        chosen.ok_or_else(|| {
             vec![Answer::Refused(
                 self.held_refusal_except(heir, ends, is_free, now, reported),
             )]

@@ -45,6 +45,7 @@ impl Zone {
         for ticket in waiting {
             let id = ticket.id;
             let reported = seen.end_of(id);
+            let shown = seen.next_locks_of(id, emitted);
             let in_vain = self.over_capacity_refusal(&ticket, seen.end_so_far(id));
             let in_vain = in_vain.or_else(|| self.permit_deadlock(&ticket, reported));
             let answer = if let Some(owned) = self.owned_refusal_in_queue(&ticket, seen) {
@@ -64,11 +65,8 @@ impl Zone {
                     continue;
                 }
                 answer
-            } else if let Some(parts) = self.grantable_locks(&ticket, seen.locks_of(id)) {
-                if follows
-                    && ticket.any.is_some()
-                    && seen.locks_of(id).is_some_and(|had| *had != parts)
-                {
+            } else if let Some(parts) = self.grantable_locks(&ticket, shown) {
+                if follows && ticket.any.is_some() && shown.is_some_and(|had| *had != parts) {
                     continue;
                 }
                 if self.access == Access::Frozen {
@@ -177,9 +175,9 @@ impl Zone {
     pub(super) fn position(&self, ticket: &Ticket) -> u64 {
         let keys = ticket.parts.iter().map(|part| &part.key);
         let before = keys.map(|key| self.tickets_ahead(ticket, key).len() as u64);
-        let before = match ticket.any {
-            None => before.sum(),
-            Some(_) => before.min().unwrap_or(0),
+        let before = match ticket.any.is_some() || ticket.count.is_some() {
+            false => before.sum(),
+            true => before.min().unwrap_or(0),
         };
         before + 1
     }

@@ -161,7 +161,7 @@ fn tainted_pool_steps() -> impl Strategy<Value = Vec<Step>> {
 
 /// An offered lock is tainted while the review of another taint may be running, and the offer is confirmed
 /// before the review can reach it.
-fn confirmation_during_review() -> impl Strategy<Value = Vec<RequestSpec>> {
+pub(super) fn confirmation_during_review() -> impl Strategy<Value = Vec<RequestSpec>> {
     (1u8..5, 1u8..3).prop_map(|(other_taints, node)| {
         let by = Server { node, late: 0 };
         vec![
@@ -195,7 +195,7 @@ fn pool_claim() -> impl Strategy<Value = RequestSpec> {
     )
 }
 
-fn pool_taint_target() -> impl Strategy<Value = TaintTarget> {
+pub(super) fn pool_taint_target() -> impl Strategy<Value = TaintTarget> {
     prop_oneof![
         (0u8..8).prop_map(TaintTarget::Awaited),
         (0u8..2).prop_map(TaintTarget::Offered),
@@ -204,21 +204,21 @@ fn pool_taint_target() -> impl Strategy<Value = TaintTarget> {
 }
 
 // Drawn numbers and their meaning, as `clients` reads them.
-const EXCLUSIVE: u8 = 0;
-const SHARED: u8 = 6;
-const POOL: [u8; 3] = [0, 1, 3];
-const SHORT: u8 = 2;
-const LONG: u8 = 7;
+pub(super) const EXCLUSIVE: u8 = 0;
+pub(super) const SHARED: u8 = 6;
+pub(super) const POOL: [u8; 3] = [0, 1, 3];
+pub(super) const SHORT: u8 = 2;
+pub(super) const LONG: u8 = 7;
 const TAINT: u8 = 1;
 const UNUSED_PREFIX: u8 = 4;
 /// No priority, no lock delay, and all of the locks.
-const NONE: u8 = 11;
+pub(super) const NONE: u8 = 11;
 
-fn batch(requests: Vec<RequestSpec>) -> Step {
+pub(super) fn batch(requests: Vec<RequestSpec>) -> Step {
     batch_after(0, requests)
 }
 
-fn batch_after(gap_ms: u64, requests: Vec<RequestSpec>) -> Step {
+pub(super) fn batch_after(gap_ms: u64, requests: Vec<RequestSpec>) -> Step {
     let gap = TimeGap::Millis(gap_ms);
     let requests = requests
         .into_iter()
@@ -227,7 +227,7 @@ fn batch_after(gap_ms: u64, requests: Vec<RequestSpec>) -> Step {
     Step::Batch { gap, requests }
 }
 
-const fn open(name: u8, threads: bool) -> RequestSpec {
+pub(super) const fn open(name: u8, threads: bool) -> RequestSpec {
     RequestSpec::Open {
         sender: Sender::Anonymous,
         zone: 0,
@@ -239,12 +239,12 @@ const fn open(name: u8, threads: bool) -> RequestSpec {
 }
 
 /// The latest session is the first.
-const fn session(nth: u8) -> Sender {
+pub(super) const fn session(nth: u8) -> Sender {
     let number = RequestNumber::Next { unconfirmed: 0 };
     Sender::Session { nth, number }
 }
 
-const fn taint(target: TaintTarget, taints: u8) -> RequestSpec {
+pub(super) const fn taint(target: TaintTarget, taints: u8) -> RequestSpec {
     RequestSpec::Taint(TaintSpec {
         sender: Sender::Anonymous,
         target,
@@ -259,7 +259,7 @@ fn claim(sender: Sender, parts: Vec<(u8, u8)>, priority: u8) -> RequestSpec {
     })
 }
 
-const fn plain_claim(sender: Sender, parts: Vec<(u8, u8)>) -> Claim {
+pub(super) const fn plain_claim(sender: Sender, parts: Vec<(u8, u8)>) -> Claim {
     Claim {
         owner: NONE,
         sender,
@@ -271,6 +271,8 @@ const fn plain_claim(sender: Sender, parts: Vec<(u8, u8)>) -> Claim {
         delay: NONE,
         priority: NONE,
         any: NONE,
+        count: None,
+        search: None,
         tolerates: 0,
     }
 }

@@ -15,6 +15,7 @@ use tenure_core::protocol::command::{
 };
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
+use tenure_core::protocol::tag_edit::TagEdit;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{self, ChannelOrder, Group, ItemView, Selector};
 
@@ -30,8 +31,11 @@ pub(super) const PAIRS: [&str; 5] = [
 /// The pairs that workers select.
 pub(super) const SELECTED: [&str; 2] = [r#"repo="web""#, r#"user="bob""#];
 
+const RATE: (&str, &str) = ("rate", "repo");
+const RATE_OVERRIDE: (&str, &str) = ("rate/web", r#"repo="web""#);
+
 /// Names and groups. The last three conflict with others.
-const LIMITS: [(&str, &str); 14] = [
+const LIMITS: [(&str, &str); 15] = [
     ("repo", "repo"),
     ("user", "user"),
     ("web", r#"repo="web", user"#),
@@ -40,8 +44,9 @@ const LIMITS: [(&str, &str); 14] = [
     ("repo/bob", r#"user="bob""#),
     ("user/api", r#"repo="api""#),
     ("queue/api", r#"repo="api""#),
-    ("rate", "repo"),
+    RATE,
     ("rate/bob", r#"user="bob""#),
+    RATE_OVERRIDE,
     ("rate-of-items", "_queue"),
     ("twin", "repo"),
     ("user", "user, repo"),
@@ -142,6 +147,10 @@ impl Clients {
             }
             Verb::Adopt | Verb::Convert | Verb::Transfer => self.grant_operation(verb, dice)?,
             Verb::Open | Verb::Close | Verb::Kill => self.session_operation(verb, dice)?,
+            Verb::SetRate => {
+                let (name, group) = dice.one_of([RATE, RATE_OVERRIDE]);
+                set_limit(name, group, dice)
+            }
             Verb::Push => self.push(dice),
             Verb::Retry | Verb::Drop => {
                 let (item, channel) = dice.among(&self.items)?;
@@ -326,7 +335,7 @@ fn operator_operation(verb: Verb, dice: &mut Dice, machine: &Machine) -> Operati
         Verb::RemoveLimit => Operation::RemoveLimit {
             name: name.to_owned(),
         },
-        Verb::Taint => write_taints(dice),
+        Verb::Taint => write_taints(dice, machine),
         Verb::Resize => Operation::Resize {
             key: path("pool"),
             capacity: dice.one_of([1, 2, 3]),
@@ -363,20 +372,42 @@ fn set_limit(name: &str, group: &str, dice: &mut Dice) -> Operation {
     }
 }
 
-/// Mostly on a channel, or else on an ordinary lock or on all paths.
-fn write_taints(dice: &mut Dice) -> Operation {
+/// Mostly on what is offered or on a channel, or else on an ordinary lock or on all paths.
+fn write_taints(dice: &mut Dice, machine: &Machine) -> Operation {
     let taints = taints(dice.one_in(3));
-    if dice.one_in(8) {
-        let prefix = Key::for_path_prefix("").expect("a prefix");
-        return Operation::TaintPrefix { prefix, taints };
-    }
-    let key = match dice.one_in(4) {
-        true => path("a"),
-        false => channel(dice),
+    let key = match dice.one_in(8) {
+        true => Key::for_path_prefix("").expect("a prefix"),
+        false if dice.one_in(4) => path("a"),
+        false => offered_lock(machine).unwrap_or_else(|| channel(dice)),
     };
+    if dice.one_in(3) {
+        let removed = taints.is_empty().then_some("down");
+        let edit = TagEdit::taints(key, taints).removing(removed.as_slice());
+        return Operation::EditTags(edit.expect("a name"));
+    }
+    if key.path_prefix().is_some() {
+        return Operation::TaintPrefix {
+            prefix: key,
+            taints,
+        };
+    }
     Operation::Write(Write {
         taints: Some(taints),
         ..Write::on(key)
+    })
+}
+
+/// An ordinary lock, or a channel of the first queue, that is offered to a claim.
+fn offered_lock(machine: &Machine) -> Option<Key> {
+    let channel = |pairs| Key::channel(QUEUES[0], Key::from_pair_list(pairs).ok().as_ref());
+    let channels = PAIRS.into_iter().flat_map(channel);
+    [path("a")].into_iter().chain(channels).find(|key| {
+        let lock = query::inspect_lock(machine, ZONE, key, machine.stamp());
+        let first = lock
+            .waiters
+            .first()
+            .and_then(|it| machine.ticket_view(ZONE, it.ticket));
+        first.is_some_and(|it| it.offered)
     })
 }
 

@@ -13,7 +13,7 @@ use super::limits::{Need, Rules};
 use super::{MS, Pace, ZONE};
 use crate::input::Input;
 use crate::invariants::{Checked, ensure};
-use crate::model::taints::write_of;
+use crate::model::tag_edits::{answered_write, taints_named_by};
 use crate::run::{Coverage, check_same};
 use claims::{Claim, Worker};
 use item_accounting::Accounts;
@@ -54,6 +54,8 @@ pub(super) struct Ledger {
     accounts: Accounts,
     /// The locks, channels and prefixes that have the taint.
     tainted: Vec<Key>,
+    /// Those on which it was set by name.
+    tainted_by_name: Vec<Key>,
     held: Vec<LiveGrant>,
     spent: Vec<SpentPermits>,
     waiting: Vec<Claim>,
@@ -73,6 +75,7 @@ impl Ledger {
             items: Items::new(pace.limits().queue_items),
             accounts: Accounts::default(),
             tainted: Vec::new(),
+            tainted_by_name: Vec::new(),
             held: Vec::new(),
             spent: Vec::new(),
             waiting: Vec::new(),
@@ -176,10 +179,13 @@ impl Ledger {
             (Operation::Adopt { fence, .. }, Answer::Granted(grant)) => {
                 self.adopt(*fence, grant.fence)?;
             }
-            (Operation::Write(_) | Operation::TaintPrefix { .. }, _) => {
-                let write = write_of(operation).expect("it writes");
+            (Operation::Write(_) | Operation::TaintPrefix { .. } | Operation::EditTags(_), _) => {
+                let write = answered_write(operation, answer).expect("it writes");
                 let has_taint = write.taints.as_ref().is_some_and(|it| !it.is_empty());
                 self.on_taints_written(&write.key, has_taint);
+                if !taints_named_by(operation).is_empty() {
+                    self.tainted_by_name.push(write.key);
+                }
             }
             _ => self.accounts.on_answer(operation, answer, self.now)?,
         }

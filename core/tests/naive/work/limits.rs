@@ -54,6 +54,14 @@ struct Rule {
 }
 
 impl Rule {
+    /// An override replaces its limit, but no rate that counts by the same names and allows as much.
+    fn replaces(&self, limit: &Self) -> bool {
+        let is_stricter = self.max.unwrap_or(MANY) <= limit.max.unwrap_or(MANY);
+        let keeps_rate =
+            limit.period_ms.is_some() && is_stricter && self.group.len() == limit.group.len();
+        overridden(&self.name) == Some(&limit.name) && !keeps_rate
+    }
+
     fn applies_to(&self, pairs: &Pairs) -> bool {
         self.group.iter().all(|(name, required)| {
             let mut named = pairs.iter().filter(|(other, _)| other == name);
@@ -63,7 +71,7 @@ impl Rule {
 }
 
 /// The limit that an override with this name replaces.
-fn overridden(name: &str) -> Option<&str> {
+pub(super) fn overridden(name: &str) -> Option<&str> {
     name.split_once('/').map(|(limit, _)| limit)
 }
 
@@ -88,7 +96,7 @@ impl Rules {
     /// What a claim for `n` permits with these pairs takes of the limits.
     pub(super) fn needs(&self, pairs: &Pairs, n: u32) -> Vec<Need> {
         let applying = || self.all.iter().filter(|rule| rule.applies_to(pairs));
-        let counts = |rule: &&Rule| applying().all(|it| overridden(&it.name) != Some(&rule.name));
+        let counts = |rule: &&Rule| !applying().any(|it| it.replaces(rule));
         let need = |rule: &Rule| {
             let mut values = pairs.clone();
             values.retain(|(name, _)| rule.group.iter().any(|(other, _)| other == name));

@@ -51,6 +51,8 @@ pub(super) enum Verb {
     Close,
     Kill,
     SetLimit,
+    /// Sets the maximum of a rate, or of an override that adds no names.
+    SetRate,
     RemoveLimit,
     Push,
     Retry,
@@ -61,7 +63,7 @@ pub(super) enum Verb {
 }
 
 /// How often each verb is drawn.
-const WEIGHTS: [(usize, Verb); 26] = [
+const WEIGHTS: [(usize, Verb); 27] = [
     (4, Verb::Lock),
     (22, Verb::Limited),
     (24, Verb::Take),
@@ -81,6 +83,7 @@ const WEIGHTS: [(usize, Verb); 26] = [
     (1, Verb::Close),
     (2, Verb::Kill),
     (15, Verb::SetLimit),
+    (6, Verb::SetRate),
     (6, Verb::RemoveLimit),
     (22, Verb::Push),
     (3, Verb::Retry),

@@ -81,6 +81,12 @@ impl Ledger {
                 }
                 self.on_grant(&claim, grant)
             }
+            (Answer::Refused(Refusal::Tainted { .. }), _) => {
+                let promise = "only a taint by name ends a wait";
+                ensure(self.is_refused_by_taint(&claim), promise, || {
+                    format!("{claim:?}")
+                })
+            }
             (Answer::Refused(Refusal::Limited { .. }), _) => {
                 let promise = "a limit ends a wait only if the claim can never fit";
                 ensure(self.is_too_large(&claim), promise, || format!("{claim:?}"))

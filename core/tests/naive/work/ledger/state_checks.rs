@@ -4,7 +4,7 @@ use super::Ledger;
 use super::claims::ClaimTarget;
 use crate::invariants::{Checked, ensure};
 use crate::run::check_same;
-use crate::work::limits::Need;
+use crate::work::limits::{Need, overridden};
 use crate::work::{Pace, ZONE, is_settled};
 use tenure_core::config::PermittedLocks;
 use tenure_core::machine::Machine;
@@ -32,6 +32,9 @@ impl Ledger {
         }
         self.check_use(machine)?;
         self.check_workers(items)?;
+        let tainted = self.waiting.iter().find(|it| self.is_refused_by_taint(it));
+        let promise = "a taint by name ends waits for named locks";
+        ensure(tainted.is_none(), promise, || format!("{tainted:?}"))?;
         let is_begun = |it: &ItemView| matches!(it.state, ItemState::Taken | ItemState::Retrying);
         let mut ready = items.to_vec();
         ready.retain(|item| {
@@ -85,6 +88,15 @@ impl Ledger {
             let mut spent = self.spent.iter();
             !self.has_capacity(need) && spent.any(|it| it.need.resource == need.resource)
         };
+        let is_stopped_beside_override = |needs: &[Need]| {
+            let open = needs.iter().filter(|it| self.has_capacity(it));
+            let mut rates = open.filter_map(|it| overridden(it.limit()?));
+            rates.any(|rate| {
+                needs
+                    .iter()
+                    .any(|it| it.limit() == Some(rate) && is_spent(it))
+            })
+        };
         let is_over = |need: &Need| self.used(|it| it.resource == need.resource) > need.max;
         for claim in self.waiting.iter().filter(|claim| claim.is_present()) {
             let lacks = self.lacking_resources(claim);
@@ -94,6 +106,9 @@ impl Ledger {
             }
             if self.needs(claim, None).iter().any(is_spent) {
                 cases.push("a claim is stopped by a rate");
+            }
+            if is_stopped_beside_override(&self.needs(claim, None)) {
+                cases.push("a rate stops a claim that its stricter override admits");
             }
             let ClaimTarget::Item(worker) = &claim.wish else {
                 continue;

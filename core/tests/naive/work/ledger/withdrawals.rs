@@ -3,6 +3,7 @@
 use super::claims::Claim;
 use super::{Allocation, Ledger};
 use crate::invariants::{Checked, ensure};
+use crate::model::taints::taints_apply;
 use crate::work::limits::{Need, Resource};
 use crate::work::{ZONE, is_settled};
 use tenure_core::base::ids::TicketId;
@@ -18,10 +19,20 @@ impl Ledger {
         !claim.is_tolerant && needs.iter().any(is_tainted)
     }
 
+    /// Whether a taint that was set by name ends a wait. A worker names no lock.
+    pub(super) fn is_refused_by_taint(&self, claim: &Claim) -> bool {
+        let has_taint = |key: &Key| self.tainted_by_name.iter().any(|it| taints_apply(it, key));
+        let is_tainted =
+            |need: &Need| matches!(&need.resource, Resource::Lock(key) if has_taint(key));
+        !claim.is_tolerant && self.needs(claim, None).iter().any(is_tainted)
+    }
+
     /// Follows a write of taints. The review may reach an offer in this entry or in a later one.
     pub(super) fn on_taints_written(&mut self, key: &Key, has_taint: bool) {
         self.tainted.retain(|other| other != key);
         self.tainted.extend(has_taint.then(|| key.clone()));
+        self.tainted_by_name
+            .retain(|other| has_taint || other != key);
         for at in 0..self.waiting.len() {
             let claim = &self.waiting[at];
             let is_blocked = self.is_tainted_for(claim, &self.needs(claim, None));
