@@ -132,13 +132,13 @@ impl GroupWorld {
 }
 
 /// Runs one seed, until all is done or the first violation.
-pub fn run(seed: u64, trace: Trace) -> Outcome {
+pub fn run(seed: u64, has_environments: bool, trace: Trace) -> Outcome {
     let sim = Simulation::new(GroupWorld::new(seed, trace));
     sim.world().booted = Some(Vec::new());
     sim.world().found_home();
     sim.spawn(nemesis::inject_faults(sim.clone()));
     sim.spawn(nemesis::aim_at_moves(sim.clone()));
-    sim.spawn_awaited(run_until_settled(sim.clone()));
+    sim.spawn_awaited(run_until_settled(sim.clone(), has_environments));
     if Rand::stream(seed, "claims at pauses").chance(500_000) {
         sim.spawn(clients::claim_at_pauses(sim.clone()));
     }
@@ -161,9 +161,14 @@ pub fn run(seed: u64, trace: Trace) -> Outcome {
     }
 }
 
-async fn run_until_settled(sim: Simulation) {
+async fn run_until_settled(sim: Simulation, has_environments: bool) {
     operator::create_zones(&sim).await;
     ZONES.iter().for_each(|it| clients::spawn_all(&sim, *it));
+    if has_environments {
+        ZONES
+            .iter()
+            .for_each(|it| clients::share_environments(&sim, *it));
+    }
     sim.spawn_awaited(operator::add_groups(sim.clone()));
     sim.spawn(operator::change_zones(sim.clone()));
     if sim.chance(300_000) {

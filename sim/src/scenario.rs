@@ -112,10 +112,14 @@ pub enum Scenario {
     Work,
     /// Clients also use owners, adoption, minimum times, taints and rates, under the faults of another scenario.
     Environments,
+    /// As `Environments`, with pools, counts, long leases, and labels and taints by name.
+    Pools,
     /// Servers keep a history on disk and are asked who held locks, under the faults of another scenario.
     History,
     /// Zones move between groups, and groups are restored ([`crate::groups`]).
     Groups,
+    /// As `Groups`, with owners, long leases, adoption, taints and rates.
+    GroupEnvironments,
 }
 
 impl Scenario {
@@ -154,8 +158,10 @@ impl Scenario {
         ("late-rights", Self::LateRights),
         ("work", Self::Work),
         ("environments", Self::Environments),
+        ("pools", Self::Pools),
         ("history", Self::History),
         ("groups", Self::Groups),
+        ("group-environments", Self::GroupEnvironments),
     ];
 
     /// The scenario with this name.
@@ -408,7 +414,7 @@ pub struct Plan {
     /// The number of users that clients act as. With zero users they need no rights, like programs on the server's machine.
     #[serde(default)]
     pub users: usize,
-    /// Whether there are several groups. Such a run draws all else from its seed.
+    /// Whether there are several groups. Such a run takes from the plan only whether clients share environments.
     #[serde(default)]
     pub groups: bool,
 }
@@ -421,6 +427,8 @@ impl Plan {
         match scenario {
             Scenario::Calm => {}
             Scenario::Groups => return plan.with_groups(),
+            Scenario::GroupEnvironments => return Self::with_environments(seed).with_groups(),
+            Scenario::Pools => return Self::with_pools(seed),
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::Environments => return Self::with_environments(seed),
             Scenario::History => return Self::with_history(seed),
@@ -544,6 +552,7 @@ impl Plan {
                 read_ppm: 150_000,
                 work_ppm: 0,
                 environment_ppm: 0,
+                pool_ppm: 0,
             },
             host: HostKnobs::without_faults(rand),
             nemesis: NemesisKnobs {

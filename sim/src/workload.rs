@@ -18,10 +18,12 @@ pub mod membership_operator;
 mod metadata;
 mod operation;
 mod owners;
+mod pools;
 mod reenter;
 mod renew;
 mod request_generation;
 mod request_timing;
+mod tag_edits;
 mod taints;
 mod transfer;
 mod watch;
@@ -95,6 +97,7 @@ pub struct LoadKnobs {
     /// How often a connection breaks while a request is in progress.
     pub hang_up_ppm: u64,
     /// Whether most clients repeat a claim when they are told of its offer, as the HTTP libraries do.
+    #[serde(default)]
     pub asks_again: bool,
     /// How often a client decides to crash.
     pub crash_ppm: u64,
@@ -120,6 +123,9 @@ pub struct LoadKnobs {
     /// zero, claims also have owners, and releases minimum times.
     #[serde(default)]
     pub environment_ppm: u64,
+    /// How often a client decides to do something with a pool, or with labels and taints by name.
+    #[serde(default)]
+    pub pool_ppm: u64,
 }
 
 /// How a client names its requests.
@@ -295,6 +301,8 @@ pub struct Client {
     next_seq: u64,
     /// How often it read a lock.
     reads: u64,
+    /// How many locks it has added to the pool at first.
+    labelled_count: usize,
     /// The last event of the lock history that it knows.
     last_event: EventId,
     open_seqs: BTreeSet<u64>,
@@ -356,6 +364,7 @@ impl Client {
             next_seq: 0,
             open_seqs: BTreeSet::new(),
             reads: 0,
+            labelled_count: 0,
             last_event: EventId::default(),
             seen_grants: Vec::new(),
             versions: BTreeMap::new(),

@@ -218,7 +218,11 @@ impl GrantChecker {
             let requested = parts.of(&part.key);
             requested.is_some_and(|requested| is_converted || same_mode(requested.mode, part.mode))
         };
-        let count = if any.is_some() { 1 } else { parts.count() };
+        let count = if any.is_some() {
+            parts.wanted_count()
+        } else {
+            parts.count()
+        };
         let is_session_right =
             claim.acquire.life != Lifetime::Session || grant.session == claim.session;
         let are_named = grant.parts.count() == count && grant.parts.iter().all(requested);

@@ -29,6 +29,16 @@ struct Rule {
     period: Option<Duration>,
 }
 
+impl Rule {
+    /// A rate stays in force beside an override that is at least as strict, and adds no names.
+    fn replaces(&self, limit: &Self) -> bool {
+        let is_new = |name: &String| limit.pairs.iter().all(|(known, _)| known != name);
+        limit.period.is_none()
+            || self.max > limit.max
+            || self.pairs.iter().any(|(name, _)| is_new(name))
+    }
+}
+
 /// The limits and overrides by their names.
 type Rules = BTreeMap<String, Rule>;
 
@@ -47,7 +57,10 @@ fn counters_for(rules: &Rules, pairs: &[(String, Value)]) -> Vec<Counter> {
         Some((name.clone(), values?))
     });
     let all: Vec<Counter> = applying.collect();
-    let is_replaced = |name: &str| all.iter().any(|(it, _)| parent_limit(it) == Some(name));
+    let is_replaced = |name: &str| {
+        all.iter()
+            .any(|(it, _)| parent_limit(it) == Some(name) && rules[it].replaces(&rules[name]))
+    };
     let counting = all.iter().filter(|(name, _)| !is_replaced(name));
     counting.cloned().collect()
 }
@@ -162,6 +175,10 @@ impl LimitChecker {
         }
         for (grant_id, counters) in new {
             for counter in &counters {
+                let has_override = counters
+                    .iter()
+                    .any(|(it, _)| parent_limit(it) == Some(&counter.0));
+                marks.hit_if(has_override, Mark::RateBesideOverride);
                 match self.current_limits()[&counter.0].period {
                     Some(period) => self.check_rate(counter, period, stamp, errors, marks),
                     None if self.counted.contains_key(&grant_id) => {

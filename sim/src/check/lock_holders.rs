@@ -204,11 +204,16 @@ impl LockChecker {
         self.capacities.contains_key(&(zone, key.clone()))
     }
 
-    /// The number of keys that are held, or blocked by a lock delay.
-    pub fn occupied_lock_count(&self) -> usize {
+    /// The keys that are held, or blocked by a lock delay, once for each grant.
+    pub fn occupied_locks(&self) -> impl Iterator<Item = &Part> {
         let live = self.live.values().map(|live| &live.parts);
         let lost = self.lost.values().map(|lost| &lost.parts);
-        live.chain(lost).map(LockSet::count).sum()
+        live.chain(lost).flat_map(LockSet::iter)
+    }
+
+    /// The number of keys that are held, or blocked by a lock delay.
+    pub fn occupied_lock_count(&self) -> usize {
+        self.occupied_locks().count()
     }
 
     /// The number of keys that may still have to be cleaned up without an event.

@@ -19,6 +19,7 @@ mod outdated_refusals;
 mod owners;
 mod past_holders;
 mod past_waiters;
+mod pools;
 mod reentry;
 mod refusals;
 mod replies;
@@ -29,6 +30,7 @@ mod undelivered_grants;
 pub use owners::Owner;
 pub use past_holders::{Holders, WALL_CLOCK_ERROR_MAX, true_time_of_day};
 pub use past_waiters::Waiters;
+pub use pools::search::{POOL_LABEL, PoolAnswer};
 
 use super::Violations;
 use super::chosen_values::VoteChecker;
@@ -61,7 +63,7 @@ use tenure_core::entry::{Entry, EntryKind, LeadershipStart};
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::protocol::answer::{Answer, Event, Grant, Loss, Refusal};
 use tenure_core::protocol::command::{Acquire, Command, CommandId, Operation};
-use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The effect of one entry.
 #[derive(Debug)]
@@ -78,6 +80,8 @@ pub struct AppliedEntry {
 struct PendingClaim {
     command: Command,
     parts: LockSet,
+    /// For a claim for any, the locks that its owner did not hold when it arrived.
+    candidates: Vec<Part>,
 }
 
 /// The checkers' own replay of the log.
@@ -92,6 +96,8 @@ pub struct LogReplay {
     returnable: BTreeMap<(ZoneId, Fence), Bytes>,
     owners: owners::OwnerLedger,
     taints: taints::TaintLedger,
+    pool: pools::search::PoolLedger,
+    pool_claims: pools::ClaimsByKey,
     forced: forced_releases::ForcedGrants,
     /// The grants and their holders.
     pub locks: LockChecker,
@@ -117,7 +123,8 @@ pub struct LogReplay {
     rights: RightsChecker,
     /// The requests of users, and the rights that they may count on.
     pub refusals: outdated_refusals::RefusalChecker,
-    offers: offer_timeouts::OfferChecker,
+    /// The open offers.
+    pub offers: offer_timeouts::OfferChecker,
     restored: restored_machines::RestoredMachines,
     /// The leases in true time.
     pub lease_ends: LeaseEndChecker,
@@ -153,6 +160,8 @@ impl LogReplay {
             returnable: BTreeMap::new(),
             owners: owners::OwnerLedger::default(),
             taints: taints::TaintLedger::default(),
+            pool: pools::search::PoolLedger::default(),
+            pool_claims: pools::ClaimsByKey::new(),
             forced: forced_releases::ForcedGrants::default(),
             locks: LockChecker::default(),
             grants: GrantChecker::default(),
@@ -258,7 +267,9 @@ impl LogReplay {
         if entry.kind() == EntryKind::LeaderStart {
             self.locks.on_new_leader(before, self.stamp);
             self.lease_ends.on_new_leader();
+            self.offers.on_new_leader(self.stamp);
         }
+        self.record_extended_offers();
         let commands = decode_commands(entry, errors);
         self.grants.on_entry(slot, entry.stamp(), commands.values());
         self.has_work |= commands
@@ -283,6 +294,8 @@ impl LogReplay {
         self.check_owners(errors);
         self.finish_taint_review(slot);
         self.check_returned_claims_are_served(errors);
+        self.check_tainted_waiters_are_refused(errors);
+        self.record_busy_locks(slot);
         let entry = (&events[..], self.stamp);
         self.permits
             .on_entry_applied(entry, &self.locks, errors, marks);
@@ -342,7 +355,8 @@ impl LogReplay {
         marks: &mut Marks,
     ) {
         let stamp = self.stamp;
-        self.offers.on_event(event, commands, errors, marks);
+        self.offers
+            .on_event(slot, stamp, event, commands, errors, marks);
         match event {
             Event::Answered { command_id, answer } => {
                 let Some(command) = commands.get(command_id) else {
@@ -413,6 +427,7 @@ impl LogReplay {
     ) {
         let (command, answer, stamp) = (case.command, case.answer, case.stamp);
         self.check_effect_allowed(case, errors);
+        self.check_key_reuse(command, answer, errors, marks);
         self.dedup.on_answer(command, answer, stamp, errors);
         self.locks.on_answer(command, answer, stamp, errors);
         if let Answer::Released {
@@ -584,7 +599,10 @@ impl LogReplay {
         let claim = PendingClaim {
             command: command.clone(),
             parts: parts.clone(),
+            candidates: self.unowned_candidates(command),
         };
+        self.queue_order
+            .join_queues(ticket, claim.candidates.clone());
         self.tickets.insert(ticket, claim);
         self.apply_taints_to_claim(ticket, marks);
     }
@@ -622,6 +640,7 @@ impl LogReplay {
                     .as_ref()
                     .and_then(|claim| converted_fence(&claim.command));
                 if let Some(claim) = claim {
+                    marks.hit_if(claim.parts.wanted_count() > 1, Mark::CountGrantedAfterWait);
                     self.on_request_granted(&claim.command, grant, errors, marks);
                     errors.check(
                         is_granted_as_requested(&claim, &grant.parts),
@@ -641,14 +660,8 @@ impl LogReplay {
                     matches!(refusal, Refusal::WaitTimeout { .. }),
                     Mark::WaitTimeout,
                 );
-                // A retry gets the same refusal from memory.
                 if let Some(claim) = &claim {
-                    self.dedup.is_first_refusal(&claim.command);
-                    self.check_reentry_refusal(&claim.command, refusal, errors, marks);
-                    if let Refusal::Owned { by } = refusal {
-                        marks.hit(Mark::OwnedInQueue);
-                        self.on_owned_refusal(&claim.command, by, errors, marks);
-                    }
+                    self.on_waiter_refused(ticket, claim, refusal, errors, marks);
                 }
                 let is_beyond = matches!(refusal, Refusal::HasCapacity { .. });
                 marks.hit_if(is_beyond, Mark::BeyondCapacity);
@@ -670,6 +683,7 @@ impl LogReplay {
             self.rights
                 .check_claim_still_allowed(self.stamp, command, errors);
             self.check_grant_tolerates_taints(acquire, grant, errors);
+            self.record_pool_coverage(command, acquire, marks);
         }
         record_mode_coverage(&grant.parts, marks);
         self.owners.on_granted(command, grant);

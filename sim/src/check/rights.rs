@@ -12,6 +12,7 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{self, Locks, SharedConfig, Verb};
 use tenure_core::protocol::command::{Command, CommandId, Operation};
 use tenure_core::protocol::key::{Key, encode_path_prefix};
+use tenure_core::protocol::tag_edit::TagEdit;
 
 /// How long rights may be outdated when a command reaches the log: a server accepts requests for
 /// some time without a leader, and then keeps sending them for some time.
@@ -54,10 +55,16 @@ impl RightsChecker {
                 "no user takes a lock without a right",
                 || format!("{user}: {:?}", command.operation),
             );
+            if let Operation::EditTags(edit) = &command.operation {
+                errors.check(
+                    self.recent_rights().any(|it| may_edit(it, &user, edit)),
+                    "no user edits labels or taints without a right",
+                    || format!("{user}: {edit:?}"),
+                );
+            }
             if let Operation::TaintPrefix { prefix, .. } = &command.operation {
                 errors.check(
-                    self.recent_rights()
-                        .any(|it| may_force_prefix(it, &user, prefix)),
+                    self.recent_rights().any(|it| may_force(it, &user, prefix)),
                     "no user taints a prefix without the right to force",
                     || format!("{user}: {:?}", command.operation),
                 );
@@ -130,9 +137,15 @@ pub(super) fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
     })
 }
 
-/// Whether a user may force all locks under a prefix.
-fn may_force_prefix(rights: &config::Rights, user: &str, prefix: &Key) -> bool {
-    let beginning = encode_path_prefix(&prefix.path_prefix().unwrap_or_default());
+/// Labels need `lock`, the taints of a prefix `force`, and those of a lock either.
+pub(super) fn may_edit(rights: &config::Rights, user: &str, edit: &TagEdit) -> bool {
+    may_lock(rights, user, edit.key()) || edit.is_of_taints() && may_force(rights, user, edit.key())
+}
+
+/// Whether a user may force a lock, or all locks under a prefix.
+fn may_force(rights: &config::Rights, user: &str, key: &Key) -> bool {
+    let prefix = key.path_prefix().map(|it| encode_path_prefix(&it));
+    let beginning = prefix.as_deref().unwrap_or(key.as_bytes());
     rights.rules().iter().any(|rule| {
         let covers = matches!(&rule.right.locks, Locks::Under(it) if beginning.starts_with(it));
         rule.user == user && rule.right.verb == Verb::Force && covers

@@ -32,8 +32,8 @@ impl QueuePosition {
 pub struct QueueOrderChecker {
     queues: BTreeMap<(ZoneId, Key), BTreeMap<QueuePosition, Mode>>,
     by_ticket: BTreeMap<TicketId, (ZoneId, QueuePosition, LockSet)>,
-    /// Claims for any of several locks. The log does not tell which queues they leave, so they are
-    /// in none here.
+    /// Claims for any of several locks. The log does not tell which queues they leave for an offer,
+    /// so they are in none from then on.
     any_of: BTreeSet<TicketId>,
     /// Waiters that were disconnected for a while. They are in no queue here, because the log does
     /// not tell when they came back.
@@ -117,6 +117,9 @@ impl QueueOrderChecker {
     /// A holder transferred its lock to this ticket, past all other waiters.
     pub fn on_transferred(&mut self, ticket: TicketId) {
         self.served.insert(ticket);
+        if self.any_of.contains(&ticket) {
+            self.leave_queues(ticket);
+        }
     }
 
     /// Whether a ticket was offered its locks, or got them from a holder.
@@ -143,11 +146,13 @@ impl QueueOrderChecker {
         }
         let passed = |part: &Part| self.first_overtaken(*zone, &part.key, (*turn, part.mode));
         if self.any_of.contains(&ticket) {
-            let passed = parts.iter().all(|part| passed(part).is_some());
-            errors.check(!passed, "first come, first served", || {
-                format!("ticket {ticket} passed others on each of {parts:?}")
-            });
-            return;
+            let first = parts.iter().filter(|part| passed(part).is_none());
+            errors.check(
+                first.count() >= parts.wanted_count(),
+                "first come, first served",
+                || format!("ticket {ticket} passed others on too many of {parts:?}"),
+            );
+            return self.leave_queues(ticket);
         }
         for part in parts.iter() {
             let passed = passed(part);
@@ -241,6 +246,18 @@ impl QueueOrderChecker {
             && parts.indirect().is_none();
         for part in parts.iter().filter(|_| is_known) {
             let line = self.queues.entry((*zone, part.key.clone())).or_default();
+            line.insert(*turn, part.mode);
+        }
+    }
+
+    /// A claim for any waits for these locks, unless it has had an offer.
+    pub fn join_queues(&mut self, ticket: TicketId, candidates: Vec<Part>) {
+        let is_known = self.any_of.contains(&ticket) && self.awaits_offer(ticket);
+        let Some((zone, turn, _)) = self.by_ticket.get(&ticket).filter(|_| is_known) else {
+            return;
+        };
+        for part in candidates {
+            let line = self.queues.entry((*zone, part.key)).or_default();
             line.insert(*turn, part.mode);
         }
     }

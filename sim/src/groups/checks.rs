@@ -1,5 +1,5 @@
 //! What must hold across groups. A restore goes back to earlier locks and items, so after the loss of a
-//! group only owners and fences are checked.
+//! group only the owners of zones, fences, and what is older than the backup are checked.
 
 use super::servers::address_of;
 use super::tasks::Process;
@@ -33,6 +33,8 @@ pub(super) struct Checks {
     /// The newest configuration that any server of each cluster has applied.
     configs: BTreeMap<ClusterId, SharedConfig>,
     lost: BTreeSet<ClusterId>,
+    /// The clusters that restores have made, and the times to which they went back.
+    pub(super) restores: BTreeMap<ClusterId, Nanos>,
     /// The newest change of home whose client got no warning that a group lacks it.
     confirmed_change: ChangeId,
     /// The validity of the latest grant of each lock, and since when its holder has had it.

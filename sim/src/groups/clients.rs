@@ -1,8 +1,10 @@
 //! The clients of a zone. They reach it through any server's directory, and repeat requests under their keys.
 
 mod after_pause;
+mod environments;
 
 pub(super) use after_pause::claim_at_pauses;
+pub(super) use environments::share_environments;
 
 use super::LOAD_END;
 use super::checks::{GrantValidity, Lock};

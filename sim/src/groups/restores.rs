@@ -44,6 +44,8 @@ const LOSS_PHASES: [MovePhase; 9] = [
 struct Backup {
     machine: Machine,
     taken: Duration,
+    /// The true time of `taken`.
+    requested_at: Nanos,
 }
 
 impl GroupWorld {
@@ -215,6 +217,9 @@ async fn lose_and_restore(sim: Simulation, backup: Backup) {
     }
     let (taken, now) = (backup.taken, world.date());
     let times = RestoreTimes { taken, now };
+    // A home that is restored alone lacks the zones that had moved.
+    let kept_until = restored.as_ref().map_or(0, |_| backup.requested_at);
+    world.checks.restores.insert(cluster, kept_until);
     let machine = match restored {
         Some(shared) => backup.machine.into_restored_group(shared, &genesis, times),
         None => backup.machine.into_restored_cluster(&genesis, times),
@@ -236,13 +241,18 @@ async fn lose_and_restore(sim: Simulation, backup: Backup) {
 
 async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
     let (server, taken) = (sim.choose(servers)?, sim.world().date());
+    let requested_at = sim.now();
     let id = sim.make_snapshot(server).await?;
     let world = sim.world();
     let machine = world.servers[server]
         .disk
         .snapshot(id)?
         .restore(world.limits.machine);
-    Some(Backup { machine, taken })
+    Some(Backup {
+        machine,
+        taken,
+        requested_at,
+    })
 }
 
 /// Starts the restore again with other flags, as its messages advise. `None` if no other group is left that

@@ -17,11 +17,46 @@ const FAULTS: [Scenario; 10] = [
     Scenario::Rights,
 ];
 
+/// The same for pools. `Lite` gets a pool with more locks than a claim can name.
+const POOL_FAULTS: [Scenario; 8] = [
+    Scenario::Lite,
+    Scenario::Swarm,
+    Scenario::Swarm,
+    Scenario::Backlog,
+    Scenario::Tiny,
+    Scenario::ColdFollower,
+    Scenario::PowerCuts,
+    Scenario::Rights,
+];
+const LARGE_POOL: usize = 80;
+
 impl Plan {
     /// The plan of another scenario, in which clients share locks as teams share environments.
     pub(super) fn with_environments(seed: u64) -> Self {
         let mut rand = Rand::stream(seed, "environments");
-        let mut plan = Self::draw(FAULTS[rand.index(FAULTS.len())], seed);
+        Self::draw_environments(FAULTS[rand.index(FAULTS.len())], seed, &mut rand)
+    }
+
+    /// The same, and the locks also form a pool.
+    pub(super) fn with_pools(seed: u64) -> Self {
+        let mut rand = Rand::stream(seed, "pools");
+        let faults = POOL_FAULTS[rand.index(POOL_FAULTS.len())];
+        let mut plan = Self::draw_environments(faults, seed, &mut rand);
+        plan.load.pool_ppm = rand.range(300_000, 600_000);
+        plan.load.asks_again = rand.chance(700_000);
+        plan.load.keys = match faults {
+            Scenario::Lite => LARGE_POOL,
+            _ => rand.range(3, 6) as usize,
+        };
+        // A lock that is shared by permits refuses a claim for the whole pool.
+        if rand.chance(800_000) {
+            plan.load.modes_ppm = 0;
+        }
+        plan
+    }
+
+    fn draw_environments(faults: Scenario, seed: u64, rand: &mut Rand) -> Self {
+        let mut plan = Self::draw(faults, seed);
         let load = &mut plan.load;
         load.environment_ppm = rand.range(150_000, 400_000);
         load.wait_ppm = load.wait_ppm.max(600_000);

@@ -7,7 +7,7 @@ use crate::check::Violations;
 use crate::check::call_history::{Call, CallOutcome};
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
-use tenure_core::base::ids::{Fence, SessionId, Slot, Tag};
+use tenure_core::base::ids::{Fence, SessionId, Slot, Tag, TicketId};
 use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Token};
 use tenure_core::node::output::{Failure, Reply};
@@ -175,6 +175,9 @@ impl Client {
         let checkers = &mut *scene.checkers;
         let (reads, errors) = (&checkers.replay.reads, &mut checkers.errors);
         reads.on_verify_answered(slots, ZONE, verdict, errors);
+        checkers
+            .replay
+            .check_revocation_reported(slots.1, ZONE, verdict, errors, scene.marks);
         let Some(op) = self.ops.get(&id) else {
             return;
         };
@@ -200,6 +203,29 @@ impl Client {
         );
     }
 
+    fn on_queued(&mut self, id: u64, ticket: TicketId, slot: Slot, scene: &mut ClientContext<'_>) {
+        let Some(op) = self.ops.get_mut(&id) else {
+            return;
+        };
+        op.ticket = Some(ticket);
+        op.queued = slot;
+        if op.request.timing.asks_again {
+            scene
+                .checkers
+                .replay
+                .offers
+                .on_repeatable_queued(ticket, slot, scene.now);
+        }
+    }
+
+    /// Repeats the claim. Some clients of pools are slow, and do so only with their next retry.
+    fn on_offered(&mut self, id: u64, scene: &mut ClientContext<'_>) {
+        if self.knobs.pool_ppm == 0 || self.rand.chance(600_000) {
+            scene.marks.hit(Mark::ClaimRepeatedForOffer);
+            self.send_attempt(id, scene);
+        }
+    }
+
     fn on_log_answer(
         &mut self,
         id: u64,
@@ -207,17 +233,10 @@ impl Client {
         (token, slot): (Option<Token>, Slot),
         scene: &mut ClientContext<'_>,
     ) {
-        let Some(op) = self.ops.get_mut(&id) else {
-            return;
-        };
-        if let Answer::Queued { ticket, .. } = answer {
-            op.ticket = Some(*ticket);
-            op.queued = slot;
-            return;
-        }
-        if matches!(answer, Answer::Offered { .. }) {
-            scene.marks.hit(Mark::ClaimRepeatedForOffer);
-            return self.send_attempt(id, scene);
+        match answer {
+            Answer::Queued { ticket, .. } => return self.on_queued(id, *ticket, slot, scene),
+            Answer::Offered { .. } => return self.on_offered(id, scene),
+            _ => {}
         }
         let Some(op) = self.finish_operation(id, scene) else {
             return;
@@ -240,6 +259,7 @@ impl Client {
                     Some(token) => self.on_granted(grant, token, op.first_sent, scene),
                     None => errors.record("a grant has its token", grant.fence.to_string()),
                 }
+                self.maybe_reuse_key(&op, scene);
             }
             Answer::Renewed {
                 fence,
@@ -270,6 +290,7 @@ impl Client {
             }
             Answer::SessionClosed { session } => self.on_session_closed(*session, scene),
             Answer::Configured { mark } => self.config_seen = self.config_seen.max(mark.change),
+            Answer::Forced { hard: false, .. } => self.maybe_verify_revoked(&op, scene),
             Answer::Refused(refusal) => self.on_refused(&op, refusal, scene),
             _ => self.on_item_answer(&op, answer, scene),
         }
@@ -585,11 +606,11 @@ impl Client {
                 errors.record("a right request is taken", detail);
                 return;
             }
-            Failure::Forbidden(_)
-                if matches!(op.kind, OpKind::TaintPrefix { .. })
-                    && op.request.principal != Principal::Local =>
-            {
-                scene.marks.hit(Mark::PrefixForbidden);
+            Failure::Forbidden(_) if op.ends_if_forbidden() => {
+                scene.marks.hit(match op.kind {
+                    OpKind::EditTags { .. } => Mark::EditForbidden,
+                    _ => Mark::PrefixForbidden,
+                });
                 self.finish_operation(id, scene);
                 return;
             }

@@ -11,7 +11,7 @@ impl Client {
         let is_plain = !reentrant && !parts.iter().any(|part| by_permits(part.mode));
         let has_choice = parts.count() > 1 && parts.indirect().is_none();
         let is_content = self.index % 3 == 1 && is_plain && has_choice;
-        is_content.then_some((self.acked % 4) as u8)
+        (is_content || parts.search_hash().is_some()).then_some((self.acked % 4) as u8)
     }
 
     /// The life of a static lock. Every other one has an end.

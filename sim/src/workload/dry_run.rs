@@ -3,7 +3,7 @@
 use super::operation::OpKind;
 use super::{Client, ClientContext, ZONE};
 use tenure_core::base::ids::{Boot, NodeId, Slot};
-use tenure_core::node::input::ClientRequest;
+use tenure_core::node::input::{Admin, ClientRequest};
 use tenure_core::protocol::command::{Command, CommandId, Convert, Operation, Validity};
 use tenure_core::query::DryRun;
 
@@ -50,6 +50,7 @@ fn to_log_operation(request: &ClientRequest) -> Option<Operation> {
         ClientRequest::CloseSession { session } => Operation::CloseSession { session },
         ClientRequest::Force(force) => Operation::Force(force),
         ClientRequest::Kill(kill) => Operation::Kill(kill),
+        ClientRequest::Admin(Admin::EditTags(edit)) => Operation::EditTags(*edit),
         _ => return None,
     })
 }
@@ -63,7 +64,11 @@ impl Client {
         request: &ClientRequest,
         scene: &mut ClientContext<'_>,
     ) {
-        if scene.draining || matches!(doing, OpKind::Forge) || !self.serial.is_multiple_of(8) {
+        let may_fail = match doing {
+            OpKind::EditTags { .. } => !self.user.is_empty(),
+            _ => matches!(doing, OpKind::Forge),
+        };
+        if scene.draining || may_fail || !self.serial.is_multiple_of(8) {
             return;
         }
         let Some(operation) = to_log_operation(request) else {

@@ -51,6 +51,9 @@ impl Client {
         }
         let key = &parts.first().key;
         match key.kind() {
+            KeyKind::Plain if self.rand.chance(self.knobs.pool_ppm) => {
+                self.edit_taints(key.clone(), false, scene)
+            }
             KeyKind::Plain => self.write_lock_taints(key.clone(), scene),
             _ => self.lower_limit(scene),
         }

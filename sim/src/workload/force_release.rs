@@ -1,11 +1,11 @@
 //! A client that, as an operator, takes locks from others and ends their sessions; and a client
 //! that loses locks that way.
 
-use super::operation::OpKind;
+use super::operation::{Op, OpKind};
 use super::{Client, ClientContext, ZONE};
 use crate::run::coverage::Mark;
 use tenure_core::base::ids::{Fence, SessionId};
-use tenure_core::node::input::ClientRequest;
+use tenure_core::node::input::{ClientRequest, Query, Verify};
 use tenure_core::protocol::answer::TakenGrant;
 use tenure_core::protocol::command::{Cause, Force, Kill, RetryIdentity};
 use tenure_core::protocol::key::Key;
@@ -46,6 +46,22 @@ impl Client {
         let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(doing, name, request, scene);
         true
+    }
+
+    /// Some clients of pools verify a grant that they have revoked.
+    pub(super) fn maybe_verify_revoked(&mut self, op: &Op, scene: &mut ClientContext<'_>) {
+        if let ClientRequest::Force(force) = &op.request.ask
+            && self.rand.chance(self.knobs.pool_ppm)
+        {
+            let verify = Verify::fence(force.key.clone(), force.fence);
+            let request = ClientRequest::Read(Query::Verify(verify));
+            self.start_operation(
+                OpKind::Verify { until: 0 },
+                RetryIdentity::None,
+                request,
+                scene,
+            );
+        }
     }
 
     /// The time that the holder gets; none if the operator takes the grant at once.

@@ -98,6 +98,34 @@ impl Client {
         self.start_operation(OpKind::Write, name, request, scene);
     }
 
+    /// Uses a rate whose override comes and goes within its period, and is stricter or not.
+    pub(super) fn use_overridden_rate(&mut self, scene: &mut ClientContext<'_>) {
+        let group = |text| Group::from_text(text).expect("this is a group");
+        let name = "starts/ops".to_owned();
+        let request = match self.rand.below(8) {
+            0 => ClientRequest::SetRateLimit {
+                name: "starts".into(),
+                group: group("team"),
+                max: Some(2),
+                period_ms: 3_000,
+            },
+            1 => ClientRequest::RemoveLimit { name },
+            2 => ClientRequest::SetLimit {
+                name,
+                group: group(r#"team="ops""#),
+                max: Some(self.rand.range(1, 3) as u32),
+            },
+            _ => return self.claim_random_locks(Self::random_team_claim, scene),
+        };
+        let name = RetryIdentity::Key(self.next_request_id());
+        self.start_operation(OpKind::Write, name, request, scene);
+    }
+
+    fn random_team_claim(&mut self) -> Option<LockSet> {
+        let key = self.random_pairs_key("team", &["ops"]).limited(1).ok()?;
+        (!self.is_holding_or_claiming(&key)).then(|| LockSet::one(key, Mode::Shared))
+    }
+
     /// Gives a limit its lowest maximum.
     pub(super) fn lower_limit(&mut self, scene: &mut ClientContext<'_>) {
         let (name, group, lowest) = self.random_element(&LIMITS);

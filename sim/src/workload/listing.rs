@@ -30,6 +30,13 @@ impl Client {
         slots: (Slot, Slot),
         scene: &mut ClientContext<'_>,
     ) {
+        let Some(asked) = self.ops.get(&op) else {
+            return;
+        };
+        if let ClientRequest::Read(Query::Pool(_)) = asked.request.ask {
+            self.finish_operation(op, scene);
+            return self.on_pool_page(page, slots.0, slots.1, scene);
+        }
         scene.marks.hit_if(page.locks.len() > 1, Mark::Listed);
         let keys = page.locks.iter().map(|lock| &lock.key);
         scene.checkers.errors.check(

@@ -4,6 +4,7 @@ use super::convert::Conversion;
 use super::{ClientContext, ZONE};
 use crate::Nanos;
 use tenure_core::base::ids::{Fence, Slot, TicketId};
+use tenure_core::config::Principal;
 use tenure_core::node::input::Request;
 use tenure_core::protocol::command::{Acquire, Command};
 use tenure_core::protocol::key::Key;
@@ -36,6 +37,12 @@ pub(super) enum OpKind {
     TaintPrefix {
         as_operator: bool,
     },
+    /// An edit of labels or taints. A user gives up if it lacks the right.
+    EditTags {
+        as_operator: bool,
+    },
+    /// A claim with the key of an earlier one, and another search or count.
+    ReuseKey,
     Inspect,
     Verify {
         /// Until when the client believed in the grant when it asked; zero if it did not.
@@ -102,6 +109,14 @@ impl OpKind {
 }
 
 impl Op {
+    /// Whether a user tries this without knowing that it will have the right.
+    pub(super) fn ends_if_forbidden(&self) -> bool {
+        matches!(
+            self.kind,
+            OpKind::TaintPrefix { .. } | OpKind::EditTags { .. }
+        ) && self.request.principal != Principal::Local
+    }
+
     /// The client gives up the operation, and no longer believes in a grant that it was converting.
     pub(super) fn abandon_converting_grant(&self, scene: &mut ClientContext<'_>) {
         if let OpKind::Convert(change) = &self.kind {

@@ -1,6 +1,7 @@
 //! A client that names owners in its claims, and releases by its owner what it has lost track of.
 
 use super::operation::OpKind;
+use super::pools::LONG_LEASE;
 use super::{Client, ClientContext, RequestNaming, ZONE};
 use crate::check::log_replay::Owner;
 use crate::run::coverage::Mark;
@@ -25,11 +26,11 @@ impl Client {
         }
     }
 
-    /// The owner of a new claim. A lock without an end gets one by which the client can release it.
+    /// The owner of a new claim. A lock that outlasts the run gets one by which the client can release it.
     pub(super) fn random_owner(&mut self, parts: &LockSet, life: Lifetime) -> Option<Bytes> {
         if self.knobs.environment_ppm == 0 || life == Lifetime::Session || parts.is_for_item() {
             None
-        } else if life == Lifetime::Static {
+        } else if life == Lifetime::Static || life == LONG_LEASE {
             Some(self.own_owner_name())
         } else {
             self.rand.chance(700_000).then(|| self.random_owner_name())

@@ -1,6 +1,7 @@
 //! What a client decides to do, and how it sends requests.
 
 use super::operation::{Attempt, Op, OpKind};
+use super::pools::LONG_LEASE;
 use super::{Client, ClientAction, ClientContext, RequestNaming, WakeReason, ZONE};
 use crate::Nanos;
 use crate::run::coverage::Mark;
@@ -65,7 +66,9 @@ impl Client {
             self.open_session(scene);
             return;
         }
-        if self.environment_chance(self.knobs.environment_ppm) {
+        if self.rand.chance(self.knobs.pool_ppm) {
+            self.start_pool_action(scene);
+        } else if self.environment_chance(self.knobs.environment_ppm) {
             self.start_environment_action(scene);
         } else if self.rand.chance(self.knobs.work_ppm) {
             self.start_limit_or_item_action(scene);
@@ -275,7 +278,7 @@ impl Client {
     /// Claims the locks that `choose` draws, unless the client has enough claims.
     pub(super) fn claim_random_locks(
         &mut self,
-        choose: fn(&mut Self) -> Option<LockSet>,
+        choose: impl FnOnce(&mut Self) -> Option<LockSet>,
         scene: &mut ClientContext<'_>,
     ) {
         let is_claim = |op: &Op| matches!(op.kind, OpKind::Acquire(_));
@@ -295,6 +298,9 @@ impl Client {
         };
         let life = match self.naming {
             RequestNaming::Session if self.rand.chance(700_000) => Lifetime::Session,
+            RequestNaming::Keyed if parts.search_hash().is_some() && self.rand.chance(100_000) => {
+                LONG_LEASE
+            }
             RequestNaming::Keyed if is_direct && self.rand.chance(150_000) => {
                 self.static_lifetime(lease)
             }
@@ -307,6 +313,7 @@ impl Client {
             && life == Lifetime::Session
             && is_direct
             && !by_permits
+            && parts.search_hash().is_none()
             && self.rand.chance(500_000);
         self.start_claim(parts, life, reentrant, scene);
         let may_vanish = life == Lifetime::Static && self.knobs.vanish_ppm > 0;
@@ -511,8 +518,10 @@ impl Client {
         self.maybe_dry_run(&doing, &call, scene);
         let id = self.next_serial_number();
         let first_sent = self.local_time(scene.now);
-        let as_operator = matches!(call, ClientRequest::Admin(_))
-            || matches!(doing, OpKind::TaintPrefix { as_operator: true });
+        let as_operator = match doing {
+            OpKind::TaintPrefix { as_operator } | OpKind::EditTags { as_operator } => as_operator,
+            _ => matches!(call, ClientRequest::Admin(_)),
+        };
         let principal = match as_operator {
             true => Principal::Local,
             false => self.principal,
@@ -570,6 +579,7 @@ impl Client {
         let pause = pause.min(most);
         let attempts = op.sent;
         op.request.timing = timing;
+        op.vary_candidates();
         scene.actions.push(ClientAction::Send {
             server,
             tag,

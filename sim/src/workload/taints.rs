@@ -9,16 +9,16 @@ use tenure_core::protocol::key::{Key, Value};
 use tenure_core::protocol::tags::Tags;
 
 /// Prefixes of all locks, and of some. An operator that needs no rights writes their taints.
-const PREFIXES: [&str; 2] = ["sim/", "sim/lock-1"];
+pub(super) const PREFIXES: [&str; 2] = ["sim/", "sim/lock-1"];
 /// A prefix without locks, under which all users may lock, and some may force.
 pub const SPARE_PREFIX: &str = "spare/";
 /// A part of [`SPARE_PREFIX`].
 pub const SPARE_SUBPREFIX: &str = "spare/eu/";
 
-const NIGHT: (&str, Value) = ("night", Value::U8(1));
-const FREEZE: (&str, Value) = ("freeze", Value::U8(1));
+pub(super) const NIGHT: (&str, Value) = ("night", Value::U8(1));
+pub(super) const FREEZE: (&str, Value) = ("freeze", Value::U8(1));
 
-fn tags(pairs: &[(&str, Value)]) -> Tags {
+pub(super) fn tags(pairs: &[(&str, Value)]) -> Tags {
     Tags::of(pairs).expect("these are pairs with different names")
 }
 

@@ -89,7 +89,10 @@ impl World {
             rule(1, Verb::Force, SPARE_SUBPREFIX),
         ];
         let locking = (0..self.plan.users).map(|who| rule(who, Verb::Lock, SPARE_PREFIX));
-        let mut rules = locking.chain(forcing);
+        // The lock that this user may never have.
+        let tainting =
+            (self.plan.load.pool_ppm > 0).then(|| rule(NEVER.0, Verb::Force, "sim/lock-0"));
+        let mut rules = tainting.into_iter().chain(locking).chain(forcing);
         rules
             .find(|it| !rights.rules().contains(it))
             .map(Change::Allow)

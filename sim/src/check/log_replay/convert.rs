@@ -107,6 +107,7 @@ impl LogReplay {
         self.tickets.entry(ticket).or_insert_with(|| PendingClaim {
             command: command.clone(),
             parts: convert.parts.clone(),
+            candidates: Vec::new(),
         });
     }
 

@@ -4,19 +4,20 @@ use super::super::Violations;
 use super::super::lease_validity::LeaseValidityChecker;
 use super::LogReplay;
 use crate::run::coverage::{Mark, Marks};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::{Fence, SessionId, Slot, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::Blocker;
 use tenure_core::protocol::command::{Command, Force, Kill, Operation};
 use tenure_core::protocol::key::Key;
+use tenure_core::query::Verdict;
 
 /// What operators took or revoked.
 #[derive(Debug, Default)]
 pub(super) struct ForcedGrants {
     all: BTreeSet<(ZoneId, Fence)>,
-    /// Grants that operators revoked with a delay.
-    revoked: BTreeSet<(ZoneId, Fence)>,
+    /// Grants that operators revoked with a delay, and when they first did.
+    revoked: BTreeMap<(ZoneId, Fence), Slot>,
     /// Taken grants that were not passed to the other checkers yet.
     unreported: Vec<(Key, Fence)>,
     /// Sessions that operators ended.
@@ -46,13 +47,36 @@ impl LogReplay {
         last: ClusterTime,
         errors: &mut Violations,
     ) {
-        self.forced.revoked.insert(grant_id);
+        let slot = self.applied_slot().next();
+        self.forced.revoked.entry(grant_id).or_insert(slot);
         self.locks.on_revoked(grant_id, last, errors);
+    }
+
+    /// A client was told whether a grant holds a lock after `slot`.
+    pub fn check_revocation_reported(
+        &self,
+        slot: Slot,
+        zone: ZoneId,
+        verdict: &Verdict,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        let revoked = self.forced.revoked.get(&(zone, verdict.fence));
+        if let Some(held) = &verdict.held
+            && revoked.is_some_and(|at| *at <= slot)
+        {
+            marks.hit(Mark::RevocationVerified);
+            errors.check(
+                held.revoked_ms.is_some(),
+                "a verification reports a revocation",
+                || format!("{verdict:?} at {slot}"),
+            );
+        }
     }
 
     /// Whether an operator revoked a grant.
     pub fn is_revoked(&self, zone: ZoneId, fence: Fence) -> bool {
-        self.forced.revoked.contains(&(zone, fence))
+        self.forced.revoked.contains_key(&(zone, fence))
     }
 
     /// A session ended because an operator killed it. All its grants are dead at once, though their

@@ -7,7 +7,7 @@ use tenure_core::protocol::answer::Grant;
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode, Operation};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
-/// The claim reduced to what it got: a claim for any of several locks becomes a claim for one.
+/// The claim reduced to what it got: a claim for any of several locks becomes a claim for the chosen ones.
 pub(super) fn narrow_to_grant(acquire: &Acquire, grant: &Grant) -> Acquire {
     let acquire = acquire.clone();
     match acquire.any {
@@ -37,8 +37,8 @@ pub(super) fn is_granted_as_requested(claim: &PendingClaim, granted: &LockSet) -
     let is_any =
         matches!(&claim.command.operation, Operation::Acquire(acquire) if acquire.any.is_some());
     if is_any {
-        let mut requested = requested.iter();
-        return granted.count() == 1 && requested.any(|part| part == granted.first());
+        let is_candidate = |part: &Part| requested.iter().any(|it| it == part);
+        return granted.count() == requested.wanted_count() && granted.iter().all(is_candidate);
     }
     let same = |(requested, granted): (&Part, &Part)| match (requested.mode, granted.mode) {
         (Mode::Permits { n, .. }, Mode::Permits { n: got, .. }) => n == got,

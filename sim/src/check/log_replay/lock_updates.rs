@@ -25,6 +25,12 @@ impl LogReplay {
                 let slot = self.applied_slot().next();
                 self.metadata.record(slot, command.zone, prefix, *version);
             }
+            (Answer::TagsEdited { version, old, new }, Operation::EditTags(edit)) => {
+                let slot = self.applied_slot().next();
+                self.metadata
+                    .record(slot, command.zone, edit.key(), *version);
+                self.on_tags_edited(command, edit, old, new, errors, marks);
+            }
             (Answer::Passed { gate }, Operation::Pass { key, fence }) => {
                 self.on_min_fence_changed((command.zone, key), *fence, *gate, errors);
             }

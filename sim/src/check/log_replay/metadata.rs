@@ -112,7 +112,7 @@ impl LogReplay {
                     self.is_stopped_by_prefix(command.zone, acquire),
                     Mark::PrefixTainted,
                 );
-                !self.are_taints_tolerated(command.zone, acquire)
+                self.has_tainted_lock(command.zone, acquire) && !self.has_enough_candidates(command)
             }
             (Refusal::Tainted { .. }, Operation::Transfer { to, .. }) => {
                 marks.hit(Mark::TransferTainted);

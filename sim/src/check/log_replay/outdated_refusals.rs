@@ -2,21 +2,23 @@
 //! removed it since. Clients do not repeat such a refusal, so a server that is behind must not give it.
 
 use super::super::Violations;
-use super::super::rights::may_lock;
+use super::super::rights::{may_edit, may_lock};
 use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Slot, Tag};
 use tenure_core::config::{
     Enforcement, KeyHash, Principal, Rights, SharedConfig, Unauthenticated, Verb,
 };
-use tenure_core::node::input::{ClientRequest, Request};
+use tenure_core::node::input::{Admin, ClientRequest, Request};
 use tenure_core::node::output::{DeniedTarget, Failure};
+use tenure_core::protocol::tag_edit::TagEdit;
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct UserRequest {
     key: KeyHash,
     /// The highest slot in any answer before the request arrived.
     acknowledged: Slot,
+    edit: Option<Box<TagEdit>>,
 }
 
 /// The rights over time, and the requests of users.
@@ -48,7 +50,18 @@ impl RefusalChecker {
         let Principal::Key(key) = request.principal else {
             return;
         };
-        self.requests.insert(tag, UserRequest { key, acknowledged });
+        let edit = match &request.ask {
+            ClientRequest::Admin(Admin::EditTags(edit)) => Some(edit.clone()),
+            _ => None,
+        };
+        self.requests.insert(
+            tag,
+            UserRequest {
+                key,
+                acknowledged,
+                edit,
+            },
+        );
         let allows = |rights: &Rights| allows_request(rights, key, &request.ask);
         let is_behind = self.holds_since(acknowledged, allows) && !allows(known);
         marks.hit_if(is_behind, Mark::RightUnknownAtServer);
@@ -63,6 +76,10 @@ impl RefusalChecker {
             Failure::Unauthenticated(Unauthenticated::UnknownKey) => {
                 user_of(rights, request.key).is_some()
             }
+            Failure::Forbidden(forbidden) if request.edit.is_some() => request
+                .edit
+                .iter()
+                .any(|edit| may_edit(rights, &forbidden.user, edit)),
             Failure::Forbidden(forbidden) if forbidden.verb == Verb::Lock => {
                 matches!(&forbidden.target, DeniedTarget::Lock(lock) if may_lock(rights, &forbidden.user, lock))
             }
@@ -76,7 +93,7 @@ impl RefusalChecker {
     }
 
     /// Whether the rights at `slot` and all later ones fulfil a condition.
-    fn holds_since(&self, slot: Slot, condition: impl Fn(&Rights) -> bool) -> bool {
+    pub(super) fn holds_since(&self, slot: Slot, condition: impl Fn(&Rights) -> bool) -> bool {
         let later = self.versions.partition_point(|(from, _)| *from <= slot);
         later.checked_sub(1).is_some_and(|first| {
             self.versions[first..]

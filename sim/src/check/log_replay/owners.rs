@@ -2,7 +2,8 @@
 //! was told of it.
 
 use super::super::Violations;
-use super::LogReplay;
+use super::{LogReplay, PendingClaim};
+use crate::check::lock_holders::are_modes_compatible;
 use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -10,6 +11,9 @@ use tenure_core::base::ids::{Fence, Slot, ZoneId};
 use tenure_core::protocol::answer::{Blocker, Grant};
 use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::Part;
+
+const ONLY_CHOSEN_LOCKS: &str = "an owner may book several locks of a pool";
 
 /// An owner's name counts only for one user in one zone.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -44,6 +48,8 @@ pub(super) struct OwnerLedger {
     new_grants: Vec<(ZoneId, Fence)>,
     /// The grants that refusals of the present entry name, with the owners of the refused claims.
     named_grants: Vec<(Fence, Owner)>,
+    /// The waiting claims with a choice that the present entry has refused, each for a grant of its owner.
+    refused_choices: Vec<(Fence, PendingClaim)>,
 }
 
 impl OwnerLedger {
@@ -53,6 +59,13 @@ impl OwnerLedger {
 
     fn is_owned_by(&self, fence: Fence, owner: &Owner) -> bool {
         self.by_grant.get(&(owner.zone, fence)) == Some(owner)
+    }
+
+    pub(super) fn on_waiter_refused(&mut self, claim: &PendingClaim, by: &[Blocker]) {
+        if claim.candidates.len() > claim.parts.wanted_count() {
+            self.refused_choices
+                .extend(by.first().map(|it| (it.fence, claim.clone())));
+        }
     }
 
     /// A claim or a conversion got a new grant.
@@ -78,8 +91,58 @@ impl LogReplay {
         fences.iter().copied().filter(is_owned).collect()
     }
 
+    /// The locks of a claim for any that its owner does not hold. Other commands have none.
+    pub(super) fn unowned_candidates(&self, command: &Command) -> Vec<Part> {
+        let owner = Owner::of_claim(command);
+        let is_unowned = |part: &&Part| {
+            owner.as_ref().is_none_or(|owner| {
+                let holders = self.locks.holders(command.zone, &part.key);
+                !holders.iter().any(|it| self.owners.is_owned_by(*it, owner))
+            })
+        };
+        match &command.operation {
+            Operation::Acquire(claim) if claim.any.is_some() => {
+                claim.parts.iter().filter(is_unowned).cloned().collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+
+    /// A new claim was refused for a grant of its owner. One of this entry may be newer than its choice.
+    pub(super) fn check_owner_leaves_too_few(
+        &self,
+        command: &Command,
+        by: &[Blocker],
+        errors: &mut Violations,
+    ) {
+        let is_new = |it: &Blocker| self.owners.new_grants.contains(&(command.zone, it.fence));
+        errors.check(
+            !self.has_enough_candidates(command) || by.iter().any(is_new),
+            ONLY_CHOSEN_LOCKS,
+            || format!("{command:?} was refused because of {by:?}"),
+        );
+    }
+
+    /// A waiting claim can have chosen a lock of its owner only if it could share it.
+    fn check_refused_choices(&mut self, errors: &mut Violations) {
+        for (fence, claim) in std::mem::take(&mut self.owners.refused_choices) {
+            let Some(live) = self.locks.live_grant(claim.command.zone, fence) else {
+                continue;
+            };
+            let can_share = |part: &Part| {
+                live.parts
+                    .of(&part.key)
+                    .is_some_and(|held| are_modes_compatible(held.mode, part.mode))
+            };
+            errors.check(claim.parts.iter().any(can_share), ONLY_CHOSEN_LOCKS, || {
+                format!("{claim:?} was refused because of {live:?}")
+            });
+        }
+    }
+
     /// Checks the owned grants and the refusals of an entry that was read.
     pub(super) fn check_owners(&mut self, errors: &mut Violations) {
+        self.check_refused_choices(errors);
         for (zone, fence) in std::mem::take(&mut self.owners.new_grants) {
             let owner = &self.owners.by_grant[&(zone, fence)];
             let live = self.locks.live_grant(zone, fence);

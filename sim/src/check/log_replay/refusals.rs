@@ -1,8 +1,9 @@
 //! Refusals have a valid reason.
 
 use super::super::Violations;
-use super::LogReplay;
+use super::{LogReplay, PendingClaim};
 use crate::run::coverage::{Mark, Marks};
+use tenure_core::base::ids::TicketId;
 use tenure_core::base::limits::DEDUPE_MAX;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Blocker, Refusal, Table};
@@ -22,7 +23,7 @@ impl LogReplay {
             Refusal::Quota { what: table } => {
                 self.check_table_full_refusal(command, *table, errors, marks)
             }
-            Refusal::RequestIdReused | Refusal::UserFull(_) => {
+            Refusal::UserFull(_) => {
                 errors.record("no refusal without its reason", format!("{refusal:?}"));
             }
             Refusal::ZoneClosed => self.check_zone_closed_refusal(command, errors, marks),
@@ -65,10 +66,37 @@ impl LogReplay {
             | Refusal::NoSuchItem
             | Refusal::ItemTaken => self.on_limit_or_item_refused(command, refusal, errors, marks),
             Refusal::Cancelled
+            | Refusal::RequestIdReused
             | Refusal::SessionGone
             | Refusal::SessionKilled
             | Refusal::ConfigMoved { .. }
             | Refusal::ConfigUnfit { .. } => {}
+        }
+    }
+
+    pub(super) fn on_waiter_refused(
+        &mut self,
+        ticket: TicketId,
+        claim: &PendingClaim,
+        refusal: &Refusal,
+        errors: &mut Violations,
+        marks: &mut Marks,
+    ) {
+        // A retry gets the same refusal from memory.
+        self.dedup.is_first_refusal(&claim.command);
+        match refusal {
+            Refusal::Owned { by } => {
+                marks.hit(Mark::OwnedInQueue);
+                if self.queue_order.awaits_offer(ticket) && !self.has_met_taint(ticket) {
+                    self.owners.on_waiter_refused(claim, by);
+                }
+                self.on_owned_refusal(&claim.command, by, errors, marks);
+            }
+            Refusal::Tainted { .. } => {
+                marks.hit(Mark::WaiterRefusedForTaint);
+                self.check_taint_refuses_waiter(claim, errors);
+            }
+            _ => self.check_reentry_refusal(&claim.command, refusal, errors, marks),
         }
     }
 
@@ -92,7 +120,10 @@ impl LogReplay {
                 self.check_grant_changed_refusal(command, by, errors, marks)
             }
             Refusal::Deadlock { by } => self.check_deadlock_refusal(command, by, errors, marks),
-            Refusal::Owned { by } => self.on_owned_refusal(command, by, errors, marks),
+            Refusal::Owned { by } => {
+                self.check_owner_leaves_too_few(command, by, errors);
+                self.on_owned_refusal(command, by, errors, marks);
+            }
             _ => self.check_reentry_refusal(command, refusal, errors, marks),
         }
     }

@@ -76,13 +76,14 @@ impl LogReplay {
                 answer: other,
             } => command_id.node == node && command_id.boot == boot && other == answer,
             Event::Ended { answer: other, .. } => other == answer,
-            Event::Offered { ticket } => *answer == Answer::Offered { ticket: *ticket },
-            Event::PassedOver { .. }
+            Event::Offered { .. }
+            | Event::PassedOver { .. }
             | Event::Lost { .. }
             | Event::SessionExpired { .. }
             | Event::Revoked { .. }
             | Event::SessionKilled { .. } => false,
         });
+        let is_logged = is_logged || self.is_logged_offer(answer, index);
         let is_over = *answer == Answer::Refused(Refusal::Over);
         let is_logged = is_logged || is_over && self.has_ended_item_attempt(&applied.events);
         errors.check(is_logged, "what is acknowledged is in the log", || {
@@ -95,6 +96,15 @@ impl LogReplay {
         if let Answer::Granted(grant) = answer {
             self.static_grants.on_delivered(grant);
         }
+    }
+
+    /// A server that installs a snapshot tells of the offers in the entries that it has skipped.
+    fn is_logged_offer(&self, answer: &Answer, last_index: usize) -> bool {
+        let Answer::Offered { ticket } = *answer else {
+            return false;
+        };
+        let mut entries = self.slots[..=last_index].iter().rev();
+        entries.any(|it| it.events.contains(&Event::Offered { ticket }))
     }
 
     /// A leader proposes at agreed time `stamp`, which must not be ahead of true time.

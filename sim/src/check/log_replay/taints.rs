@@ -1,6 +1,8 @@
 //! A claim gets a lock only if it tolerates the taints of that lock and of its prefixes. A waiting claim
 //! that a taint holds back has its turn again when the taint is removed.
 
+mod edits;
+
 use super::super::Violations;
 use super::convert::converted_fence;
 use super::{LogReplay, PendingClaim};
@@ -19,17 +21,29 @@ use tenure_core::protocol::tags::Tags;
 struct Taints(BTreeMap<(ZoneId, Key), Tags>);
 
 impl Taints {
+    fn of(&self, zone: ZoneId, key: &Key) -> Tags {
+        self.0
+            .get(&(zone, key.clone()))
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    fn set(&mut self, zone: ZoneId, key: &Key, taints: Tags) {
+        self.0.insert((zone, key.clone()), taints);
+        self.0.retain(|_, taints| !taints.is_empty());
+    }
+
     /// The lock or prefix whose taints keep a claim out of `lock`, if any.
-    fn obstacle(&self, zone: ZoneId, lock: &Key, claim: &Acquire) -> Option<&Key> {
+    fn obstacle(&self, zone: ZoneId, lock: &Key, tolerated: &Tags) -> Option<&Key> {
         let found = self.0.iter().find(|((of_zone, key), taints)| {
-            let is_tolerated = |taint| claim.tolerates.pairs().contains(taint);
+            let is_tolerated = |taint| tolerated.pairs().contains(taint);
             *of_zone == zone && applies_to(key, lock) && !taints.pairs().iter().all(is_tolerated)
         });
         found.map(|((_, key), _)| key)
     }
 
     fn admit(&self, zone: ZoneId, part: &Part, claim: &Acquire) -> bool {
-        self.obstacle(zone, &part.key, claim).is_none()
+        self.obstacle(zone, &part.key, &claim.tolerates).is_none()
     }
 
     fn admit_to_all_locks(&self, zone: ZoneId, claim: &Acquire) -> bool {
@@ -71,10 +85,20 @@ pub(super) struct TaintLedger {
     /// The taints before the write whose events are being read. An event does not tell whether it
     /// precedes the write.
     previous: Option<Taints>,
+    /// The current taints that were set by name.
+    refusing: Taints,
+    /// Those of `previous`.
+    previous_refusing: Taints,
+    /// The last entry that wrote taints.
+    pub(super) changed_at: Slot,
     claims: BTreeMap<TicketId, AffectedClaim>,
 }
 
 impl TaintLedger {
+    pub(super) fn admit(&self, zone: ZoneId, lock: &Key, tolerated: &Tags) -> bool {
+        self.current.obstacle(zone, lock, tolerated).is_none()
+    }
+
     fn hold_back(&mut self, ticket: TicketId, slot: Slot) {
         let known = self.claims.get(&ticket);
         let claim = AffectedClaim {
@@ -83,15 +107,6 @@ impl TaintLedger {
             absent_at: slot,
         };
         self.claims.insert(ticket, claim);
-    }
-}
-
-/// The lock or prefix on which a command writes taints, and those taints.
-fn written_taints(command: &Command) -> Option<(&Key, &Tags)> {
-    match &command.operation {
-        Operation::Write(write) => Some((&write.key, write.taints.as_ref()?)),
-        Operation::TaintPrefix { prefix, taints } => Some((prefix, taints)),
-        _ => None,
     }
 }
 
@@ -116,15 +131,12 @@ impl LogReplay {
     ) {
         self.taints.previous = None;
         if let Some(Event::Answered { command_id, answer }) = events.last()
-            && matches!(answer, Answer::Written { .. })
+            && matches!(answer, Answer::Written { .. } | Answer::TagsEdited { .. })
             && let Some(command) = commands.get(command_id)
-            && let Some((key, taints)) = written_taints(command)
             && !self.dedup.has_final_answer(command)
         {
-            self.taints.previous = Some(self.taints.current.clone());
-            let all = &mut self.taints.current.0;
-            all.insert((command.zone, key.clone()), taints.clone());
-            all.retain(|_, taints| !taints.is_empty());
+            self.taints.apply(command);
+            self.taints.changed_at = self.applied_slot().next();
             let waiting: Vec<TicketId> = self.tickets.keys().copied().collect();
             for ticket in waiting {
                 self.apply_taints_to_claim(ticket, marks);
@@ -142,6 +154,14 @@ impl LogReplay {
             });
             self.taints.hold_back(ticket, self.applied_slot().next());
             self.queue_order.leave_queues(ticket);
+            let claim = &self.tickets[&ticket];
+            let is_set_aside = claim
+                .acquire()
+                .is_some_and(|it| !self.are_taints_tolerated(claim.command.zone, it));
+            marks.hit_if(
+                is_set_aside && claim.parts.wanted_count() > 1,
+                Mark::CountSetAside,
+            );
         } else if let Some(claim) = self.taints.claims.get_mut(&ticket)
             && claim.state == ClaimState::HeldBack
         {
@@ -191,6 +211,7 @@ impl LogReplay {
         self.taints.previous = None;
         self.note_possible_deadlocks();
         let is_running = self.is_taint_review_running();
+        let mut returned = Vec::new();
         let claims = &mut self.taints.claims;
         claims.retain(|ticket, _| self.tickets.contains_key(ticket));
         for (ticket, claim) in claims {
@@ -200,12 +221,15 @@ impl LogReplay {
                 ClaimState::HeldBack => self.queue_order.on_offer_withdrawn(*ticket),
                 ClaimState::Returning => {
                     claim.state = ClaimState::Returned;
-                    if claim.keeps_turn {
-                        self.queue_order.rejoin_queues(*ticket);
-                    }
+                    returned.extend(claim.keeps_turn.then_some(*ticket));
                 }
             }
             claim.absent_at = slot;
+        }
+        for ticket in returned {
+            self.queue_order.rejoin_queues(ticket);
+            let kept = self.kept_candidates(&self.tickets[&ticket]);
+            self.queue_order.join_queues(ticket, kept);
         }
     }
 
@@ -260,12 +284,18 @@ impl LogReplay {
         if claim.acquire().is_none_or(|it| it.any.is_none()) {
             return claim.parts.iter().all(is_free);
         }
-        // A claim for any drops a lock that is shared by permits when it returns, or has no room.
+        let free = self.kept_candidates(claim).into_iter().filter(is_free);
+        free.count() >= claim.parts.wanted_count()
+    }
+
+    /// A claim for any drops a lock that is shared by permits when it returns, or has no room.
+    fn kept_candidates(&self, claim: &PendingClaim) -> Vec<Part> {
+        let zone = claim.command.zone;
         let defaults = Limits::default();
         let has_room =
             self.limits.locks == defaults.locks && self.limits.tickets == defaults.tickets;
         let is_kept = |part: &&Part| has_room && !self.locks.has_had_permits(zone, &part.key);
-        claim.parts.iter().filter(is_kept).any(is_free)
+        claim.candidates.iter().filter(is_kept).cloned().collect()
     }
 
     /// Whether a taint has held back a waiting claim.
@@ -291,20 +321,30 @@ impl LogReplay {
         );
     }
 
-    /// Whether a new claim tolerates the taints of its locks: of all, or of at least one if it is for
+    /// Whether a new claim tolerates the taints of its locks: of all, or of its count if it is for
     /// any of them.
     pub(super) fn are_taints_tolerated(&self, zone: ZoneId, acquire: &Acquire) -> bool {
         let taints = &self.taints.current;
         match acquire.any {
-            Some(_) => (acquire.parts.iter()).any(|part| taints.admit(zone, part, acquire)),
+            Some(_) => {
+                let open = acquire
+                    .parts
+                    .iter()
+                    .filter(|part| taints.admit(zone, part, acquire));
+                open.count() >= acquire.parts.wanted_count()
+            }
             None => taints.admit_to_all_locks(zone, acquire),
         }
+    }
+
+    pub(super) fn has_tainted_lock(&self, zone: ZoneId, acquire: &Acquire) -> bool {
+        !self.taints.current.admit_to_all_locks(zone, acquire)
     }
 
     /// Whether the taints of a prefix keep a claim out of its first lock.
     pub(super) fn is_stopped_by_prefix(&self, zone: ZoneId, acquire: &Acquire) -> bool {
         let lock = &acquire.parts.first().key;
-        let obstacle = self.taints.current.obstacle(zone, lock, acquire);
+        let obstacle = self.taints.current.obstacle(zone, lock, &acquire.tolerates);
         obstacle.is_some_and(|key| key != lock)
     }
 }

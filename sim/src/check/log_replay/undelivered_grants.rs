@@ -20,7 +20,9 @@ impl LogReplay {
     pub fn lock_free_duration(&self, zone: ZoneId, key: &Key, since: Slot) -> Duration {
         let free = self.reads.free_since(zone, key);
         free.map_or(Duration::ZERO, |free| {
-            self.stamp.since(self.stamp_at(free.max(since)))
+            let reserved = self.offers.reserved_until(key);
+            self.stamp
+                .since(self.stamp_at(free.max(since)).max(reserved))
         })
     }
 

@@ -1,0 +1,119 @@
+//! A client that searches a pool, and claims some of the locks that it finds.
+
+use super::operation::{Op, OpKind};
+use super::{Client, ClientContext};
+use crate::check::log_replay::{POOL_LABEL, PoolAnswer};
+use tenure_core::base::ids::Slot;
+use tenure_core::base::limits::LEASE_MS_MAX;
+use tenure_core::node::input::{ClientRequest, Query};
+use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
+use tenure_core::protocol::lock_set::{LockSet, Part};
+use tenure_core::query::{Page, PoolSearch, Selector};
+
+pub(super) const LONG_LEASE: Lifetime = Lifetime::Lease {
+    ttl_ms: LEASE_MS_MAX,
+};
+const SEARCH_HASH: u64 = 1;
+const COUNT_MAX: usize = 3;
+
+impl Op {
+    /// Every other attempt of a claim for a pool lacks a candidate, as if it followed a new search.
+    pub(super) fn vary_candidates(&mut self) {
+        if let OpKind::Acquire(first) = &self.kind
+            && let ClientRequest::Acquire(next) = &mut self.request.ask
+            && first.parts.search_hash().is_some()
+            && first.parts.count() > first.parts.wanted_count()
+        {
+            let kept = first
+                .parts
+                .iter()
+                .skip(usize::from(self.sent.is_multiple_of(2)));
+            let parts = LockSet::new(kept.cloned().collect()).expect("a candidate is left");
+            next.parts = parts.with_options_of(&first.parts);
+        }
+    }
+}
+
+impl Client {
+    pub(super) fn start_pool_action(&mut self, scene: &mut ClientContext<'_>) {
+        self.fill_pool(scene);
+        match self.rand.below(100) {
+            0..8 => self.edit_labels(scene),
+            8..22 => {
+                let key = self.random_lock_key();
+                self.edit_taints(key, false, scene);
+            }
+            22..28 => self.edit_prefix_taints(scene),
+            28..60 if self.knobs.work_ppm > 0 => self.use_overridden_rate(scene),
+            _ => self.search_pool(scene),
+        }
+    }
+
+    fn search_pool(&mut self, scene: &mut ClientContext<'_>) {
+        let labels = Selector::parse(&format!(r#"{POOL_LABEL} = "phone""#));
+        let search = PoolSearch {
+            labels: Some(labels.expect("this is a selector")),
+            tolerates: self.tolerated_taints(),
+            prefers_first: self.rand.chance(500_000),
+            seed: self.rand.next_u64(),
+            ..PoolSearch::default()
+        };
+        let request = ClientRequest::Read(Query::Pool(Box::new(search)));
+        self.start_operation(OpKind::Inspect, RetryIdentity::None, request, scene);
+    }
+
+    pub(super) fn on_pool_page(
+        &mut self,
+        page: &Page,
+        began: Slot,
+        ended: Slot,
+        scene: &mut ClientContext<'_>,
+    ) {
+        let answer = PoolAnswer {
+            page,
+            user: &String::from_utf8_lossy(&self.user),
+            tolerated: &self.tolerated_taints(),
+            began,
+            ended,
+        };
+        let checkers = &mut *scene.checkers;
+        checkers
+            .replay
+            .check_pool_answer(&answer, &mut checkers.errors, scene.marks);
+        let lacks_session = self.naming == super::RequestNaming::Session && self.session.is_none();
+        if !scene.draining && !lacks_session {
+            self.claim_random_locks(|client| client.random_pool_claim(page), scene);
+        }
+    }
+
+    fn random_pool_claim(&mut self, page: &Page) -> Option<LockSet> {
+        let mode = self.random_element(&[Mode::Exclusive, Mode::Exclusive, Mode::Shared]);
+        let keys = page.locks.iter().map(|it| it.key.clone());
+        let unused = keys.filter(|key| !self.is_holding_or_claiming(key));
+        let parts = LockSet::new(unused.map(|key| Part { key, mode }).collect()).ok()?;
+        let count = 1 + self.rand.index(parts.count().min(COUNT_MAX)) as u8;
+        Some(
+            parts
+                .with_search_hash(Some(SEARCH_HASH))
+                .with_count((count > 1).then_some(count)),
+        )
+    }
+
+    /// Sometimes uses the key of a granted claim again, for another count or search.
+    pub(super) fn maybe_reuse_key(&mut self, op: &Op, scene: &mut ClientContext<'_>) {
+        if let OpKind::Acquire(granted) = &op.kind
+            && granted.parts.search_hash().is_some()
+            && matches!(granted.life, Lifetime::Lease { .. })
+            && matches!(op.request.client, RetryIdentity::Key(_))
+            && self.rand.chance(300_000)
+        {
+            let mut claim = granted.clone();
+            claim.parts = match claim.parts.wanted_count() {
+                1 => claim.parts.with_search_hash(Some(SEARCH_HASH + 1)),
+                _ => claim.parts.with_count(None),
+            };
+            let request = ClientRequest::Acquire(claim);
+            self.start_operation(OpKind::ReuseKey, op.request.client, request, scene);
+        }
+    }
+}
