@@ -104,7 +104,8 @@ impl LogReplay {
             return false;
         };
         let mut entries = self.slots[..=last_index].iter().rev();
-        entries.any(|it| it.events.contains(&Event::Offered { ticket }))
+        let prompts = [Event::Offered { ticket }, Event::PassedOver { ticket }];
+        entries.any(|it| it.events.iter().any(|event| prompts.contains(event)))
     }
 
     /// A leader proposes at agreed time `stamp`, which must not be ahead of true time.
