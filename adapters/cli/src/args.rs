@@ -17,7 +17,8 @@ pub(crate) use error_hints::add_hint;
 #[cfg(test)]
 pub(crate) use error_hints::all_hint_texts;
 pub(crate) use list_parsers::{
-    group_parser, pairs_parser, parse_short_name, selector_parser, sort_order_parser, tags_parser,
+    group_parser, pairs_parser, parse_short_name, parse_tags, selector_parser, sort_order_parser,
+    tags_parser,
 };
 pub(crate) use lock_request::{
     ADVANCED, ClaimArgs, GrantProofArgs, ModeArgs, NewestArgs, NewestRun,

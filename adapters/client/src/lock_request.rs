@@ -84,7 +84,7 @@ impl LockRequest {
     }
 
     /// Takes this many locks of a [pool](Client::lock_from_pool) or of the [alternatives](Self::or) at
-    /// once, as one grant.
+    /// once, as one grant. A server before version 0.4 refuses it with `codes::BAD_VALUE`.
     pub const fn count(mut self, count: u8) -> Self {
         self.count = count;
         self

@@ -5,6 +5,7 @@ use crate::error::Error;
 use crate::lock_request::LockRequest;
 use crate::queries::{Seen, seen};
 use tenure_core::base::ids::Version;
+use tenure_core::base::limits::CLAIM_KEYS_MAX;
 use tenure_core::client::{ClientCall, Failed};
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::answer::Answer;
@@ -44,7 +45,7 @@ impl Client {
     ) -> Result<Vec<Key>, Error> {
         let search = PoolSearch {
             labels: Some(labels.clone()),
-            tolerates,
+            tolerates: tolerates.clone(),
             prefers_first: true,
             seed: getrandom::u64().map_err(Error::Random)?,
             ..PoolSearch::default()
@@ -54,7 +55,16 @@ impl Client {
             ClientRequest::Read(Query::Pool(Box::new(search))),
             Locks
         )?;
-        let keys = fitting_keys(seen.value.locks.into_iter().map(|it| it.key));
+        let mut locks = seen.value.locks;
+        // A server before version 0.4 has listed the whole pool by name, and tainted locks must come last.
+        if locks.len() > CLAIM_KEYS_MAX {
+            locks.sort_by_key(|lock| {
+                let own = lock.card.iter().map(|it| &it.taints);
+                let mut all = own.chain(lock.tainted_prefix.iter().map(|it| &it.taints));
+                all.any(|taints| !tolerates.tolerate(taints.as_bytes()))
+            });
+        }
+        let keys = fitting_keys(locks.into_iter().map(|it| it.key));
         let text = match keys.len() {
             0 => format!("no lock that you may read has the labels {labels}"),
             found if found < count.into() => {

@@ -240,7 +240,7 @@ pub const OFFER_MS: u64 = 5_000;
 /// How long an offer to a waiting claim is valid if a server has the client's connection, since
 /// that server answers at once. After that the claims behind it go first.
 pub const ANSWER_MS: u64 = 1_000;
-/// For how long a request shows that its client is alive, if that client repeats its claim when told to.
+/// For how long a claim's first request shows that its client is alive, if that client can repeat it.
 pub const REQUEST_FRESHNESS: Duration = Duration::from_millis(250);
 /// From level 4 on, the leader ends an offer after one of these times. If it does not, the offer ends
 /// this much later.

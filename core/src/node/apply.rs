@@ -140,12 +140,8 @@ impl Node {
                     self.on_command_answered(slot, command_id, &waiting, answer);
                 }
             }
-            Event::Offered { ticket } => self.on_ticket_offered(slot, ticket),
-            Event::PassedOver { ticket } => {
-                // The caller is still connected, so the ticket returns to its position (rule 32).
-                if let Some(zone) = self.pending.awaited_ticket_zone(ticket) {
-                    self.propose_internal(zone, Operation::Confirm { ticket });
-                }
+            Event::Offered { ticket } | Event::PassedOver { ticket } => {
+                self.confirm_caller_is_alive(slot, ticket);
             }
             Event::Ended { ticket, answer } => self.on_ticket_ended(slot, ticket, &answer),
             Event::Lost {
@@ -261,8 +257,12 @@ impl Node {
         }
         self.attach_session_connection(caller.zone, tag, &answer);
         if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = &answer {
+            let queued_at = self
+                .machine
+                .is_ticket_of_last_entry(*ticket)
+                .then_some(self.now);
             self.pending
-                .add_ticket_waiter(*ticket, tag, caller, command_id.seq, self.now);
+                .add_ticket_waiter(*ticket, tag, caller, command_id.seq, queued_at);
         }
         if let Answer::Offered { ticket } = answer {
             self.propose_internal(caller.zone, Operation::Confirm { ticket });

@@ -201,14 +201,15 @@ impl PendingCommands {
         tag: Tag,
         caller: &ReplyTo,
         number: u64,
-        now: HostTime,
+        queued_at: Option<HostTime>,
     ) {
         let waiters = self.tickets.entry(ticket).or_default();
         waiters.zone = caller.zone;
         waiters.converts = caller.converts;
         // One caller that would not repeat its claim is enough to confirm each offer.
-        let others_repeat = waiters.tags.is_empty() || waiters.repeatable_since.is_some();
-        waiters.repeatable_since = (caller.asks_again && others_repeat).then_some(now);
+        waiters.all_ask_again =
+            caller.asks_again && (waiters.tags.is_empty() || waiters.all_ask_again);
+        waiters.queued_at = waiters.queued_at.or(queued_at);
         waiters.last_request = waiters.last_request.max(number);
         waiters
             .tags
@@ -559,11 +560,8 @@ impl Node {
             match self.machine.ticket_view(zone, ticket) {
                 None => unknown.extend(self.pending.take_ticket_waiters(ticket).tags.into_keys()),
                 // The entry that required a confirm was among the skipped ones.
-                Some(waiting) if waiting.offered => {
-                    self.on_ticket_offered(self.machine.applied(), ticket)
-                }
-                Some(waiting) if waiting.passed_over => {
-                    self.propose_internal(zone, Operation::Confirm { ticket });
+                Some(waiting) if waiting.offered || waiting.passed_over => {
+                    self.confirm_caller_is_alive(self.machine.applied(), ticket);
                 }
                 Some(_) => {}
             }

@@ -8,7 +8,7 @@ use std::fmt::Display;
 use std::sync::{Arc, Mutex, PoisonError};
 use tenure_client::{Group, Key, Order, Selector, Tags};
 use tenure_core::base::value_parsers::trim_pasted_value;
-use tenure_core::protocol::key::check_limit_or_queue_name;
+use tenure_core::protocol::key::{KeyError, check_limit_or_queue_name};
 
 /// Parses `repo=web,user=ann`.
 pub(crate) fn pairs_parser() -> impl TypedValueParser<Value = Key> {
@@ -17,7 +17,17 @@ pub(crate) fn pairs_parser() -> impl TypedValueParser<Value = Key> {
 
 /// Parses labels and taints, which may be empty.
 pub(crate) fn tags_parser() -> impl TypedValueParser<Value = Tags> {
-    repeatable_flag_parser(Tags::from_text, join_with_comma, "kind=gpu,rack=5")
+    repeatable_flag_parser(parse_tags, join_with_comma, "kind=gpu,rack=5")
+}
+
+/// Also reads `freeze="release week"` after the shell has removed its quotes.
+pub(crate) fn parse_tags(text: &str) -> Result<Tags, KeyError> {
+    Tags::from_text(text).or_else(|error| match text.split_once('=') {
+        Some((name, value)) if value.trim().contains(' ') && !value.contains(['=', '"']) => {
+            Tags::from_text(&format!("{name}={}", serde_json::Value::from(value)))
+        }
+        _ => Err(error),
+    })
 }
 
 /// Parses `user,kind=build`.

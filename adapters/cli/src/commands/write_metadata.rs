@@ -1,6 +1,8 @@
 //! `write`, `label` and `taint`: change the value, labels or taints of a lock.
 
-use crate::args::{DryRunArgs, ServiceArgs, parse_lock_name, parse_number, tags_parser};
+use crate::args::{
+    DryRunArgs, ServiceArgs, parse_lock_name, parse_number, parse_tags, tags_parser,
+};
 use crate::commands::claim::explain::print_dry_run;
 use crate::commands::tainted_prefixes;
 use crate::connect::native_client::connect_client;
@@ -63,15 +65,15 @@ fn parse_change(text: &str) -> Result<TagChange, String> {
     if let Some(name) = text.strip_suffix('-').filter(|it| !it.contains(['=', ','])) {
         return Ok(TagChange::Remove(name.to_owned()));
     }
-    let tags = Tags::from_text(text).or_else(|error| match text.split_once('=') {
-        // The shell has removed the quotes of `freeze="release week"`.
-        Some((name, value)) if value.trim().contains(' ') && !value.contains(['=', '"']) => {
-            Tags::from_text(&format!("{name}={}", serde_json::Value::from(value)))
-        }
-        _ => Err(error),
-    });
-    let explain = |error| format!("{error}. Write os=14 to set a pair, and os- to remove it");
-    tags.map(TagChange::Set).map_err(explain)
+    let advice = "Write os=14 to set a pair, and os- to remove it";
+    // kubectl removes a taint in this way.
+    if text.ends_with('-') {
+        return Err(format!(
+            "a value that ends with - needs double quotes. {advice}"
+        ));
+    }
+    let tags = parse_tags(text).map_err(|error| format!("{error}. {advice}"))?;
+    Ok(TagChange::Set(tags))
 }
 
 /// The name that is written on.

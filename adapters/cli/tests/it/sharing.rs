@@ -80,12 +80,8 @@ fn a_freeze_refuses_waiting_claims_like_new_ones() {
         assert!(claim.line_with("(tainted)").contains("release week"));
         assert_eq!(claim.child.wait().expect("it ends").code(), Some(73));
     }
-    service.run_ok(&[
-        "acquire",
-        "deploy/b",
-        "--tolerates",
-        "freeze='release week'",
-    ]);
+    service.run_ok(&["acquire", "deploy/b", "--tolerates", "freeze=release week"]);
+    service.assert_fails("taint deploy/* freeze=audit-", 2, "os- to remove it");
     assert!(
         service
             .run_line("taint deploy* freeze-")
@@ -124,10 +120,15 @@ fn a_count_takes_several_locks_of_a_pool() {
         77,
         &[],
     );
-    let shown = service.notices("acquire --labels os=14 --count 2");
+    let shown = service.notices("acquire --labels os=14 --count 2 --owner ann");
     assert!(
         shown.starts_with("a ") && shown.contains("and     c "),
         "{shown}"
+    );
+    assert!(
+        service
+            .notices("release c --owner ann")
+            .contains("releasing a, c")
     );
 }
 

@@ -118,6 +118,14 @@ fn an_edit_reads_each_form_of_names_and_refuses_what_would_do_nothing() {
                 .await;
             assert_eq!(got.str("new"), "{}", "{body}");
         }
+        let token = format!(
+            "lock-token: {}",
+            world.post_ok("/v1/locks/d").await.str("token")
+        );
+        let got = world
+            .request(Method::POST, "/v1/locks/d:taint?remove=a", &[&token], "")
+            .await;
+        got.assert_problem(400, "bad-value", Some("Lock-Token"));
         for wrong in [
             "/d:taint",
             "/d:taint?remove=a=1",

@@ -11,8 +11,8 @@ use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::base::limits::{ANSWER_MS, OFFER_MS, OFFER_RESERVE_MS, POSITION_RETENTION};
 use crate::base::time::ClusterTime;
-use crate::machine::Machine;
 use crate::machine::store::records::Ticket;
+use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::Operation;
 use alloc::vec::Vec;
@@ -96,6 +96,11 @@ impl Machine {
 
     fn leader_measures_offer_to(&self, ticket: &Ticket) -> bool {
         self.level >= Level::VERSION_0_3 && ticket.converted_grant().is_none()
+    }
+
+    /// Whether a claim began to wait in the last entry.
+    pub(crate) fn is_ticket_of_last_entry(&self, ticket: TicketId) -> bool {
+        ticket >= LogPosition::first_after(self.applied.before()).ticket_id()
     }
 
     /// The offers of the last entry.

@@ -19,8 +19,10 @@ pub(in crate::node) struct TicketWaiters {
     pub(in crate::node) tags: BTreeMap<Tag, (RetryIdentity, Identity)>,
     /// The number of the last request for the ticket.
     pub(super) last_request: u64,
-    /// When the log answered the last request, if its client repeats it when told of an offer.
-    pub(super) repeatable_since: Option<HostTime>,
+    /// Whether the callers repeat their claim when they are told of an offer.
+    pub(super) all_ask_again: bool,
+    /// When the claim began to wait, if this server took its first request.
+    pub(super) queued_at: Option<HostTime>,
 }
 
 /// A ticket for which no caller of this server waits any more.

@@ -8,7 +8,9 @@ use crate::connect::native_client::connect_client;
 use crate::output::client_errors::token_request_result;
 use crate::output::duration::{format_duration_rounded_up, to_millis};
 use crate::output::exit::{Code, Exit};
+use crate::output::lock_fields::format_lock_name;
 use crate::output::print::{self, OutputFormat};
+use crate::output::text::join_with;
 use tenure_client::{Client, ClientRequest, EventQuery, Key, Proof, Scope, TicketId, Verify};
 use tenure_server::console::shell_quote;
 
@@ -76,6 +78,19 @@ async fn send_release(release: &ReleaseArgs, client: &Client, proof: Proof) -> R
     }
     let key = proof.key.clone();
     let fence = proof.fence;
+    // A person who has booked several locks may mean to return only one.
+    if release.grant.owner.is_some()
+        && let Ok(Some(lock)) = client.find_holder(fence).await
+        && let Some(held) = lock.holders.first().filter(|it| !it.others.is_empty())
+    {
+        let names = std::iter::once(&lock.key)
+            .chain(&held.others)
+            .map(format_lock_name);
+        eprintln!(
+            "tenure: releasing {}, which were taken together",
+            join_with(names, ", ")
+        );
+    }
     let had_ended = match release.at_least {
         Some(time) => {
             let held = match client.verify(Verify::fence(key.clone(), fence)).await {

@@ -120,6 +120,9 @@ async fn submit_edit(
     edit: TagEdit,
     removed: Option<Vec<String>>,
 ) -> HandlerResult {
+    let detail = "this change does not depend on a grant: remove the header, or use :write";
+    let has_token = context.headers().contains_key("lock-token");
+    reject_field_if(has_token, "Lock-Token", detail)?;
     let key = edit.key().clone();
     let edit = edit.removing(&removed.unwrap_or_default());
     let edit = edit.map_err(|error| Problem::bad_value("remove", error.to_string()))?;

@@ -223,3 +223,25 @@ fn a_client_that_does_not_repeat_its_claim_is_passed_over() {
         ));
     }
 }
+
+#[test]
+fn neither_a_recent_repeat_nor_a_server_that_returns_proves_a_client_alive() {
+    for was_cut_off in [false, true] {
+        let mut world = cluster();
+        let held = world.submit(1, RetryIdentity::None, acquire("a", 0));
+        submit_repeatable(&mut world, 2);
+        world.run(REQUEST_FRESHNESS * 2);
+        submit_repeatable(&mut world, 2);
+        if was_cut_off {
+            world.cut.push((2, 1));
+        }
+        let release = ClientRequest::release(proof(&grant(&world, held)));
+        world.submit(1, RetryIdentity::None, release);
+        world.run(ANSWER + MS * 100);
+        world.cut.clear();
+        world.run(ANSWER * 2);
+        assert_eq!(view(&mut world, 1, "a").holders, [], "{was_cut_off}");
+        let repeated = submit_repeatable(&mut world, 2);
+        assert!(is_granted(&world, repeated), "{was_cut_off}");
+    }
+}
