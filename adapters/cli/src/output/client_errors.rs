@@ -64,13 +64,17 @@ fn refusal_error(error: &Error) -> Exit {
         _ if error.is(codes::ZONE_CLOSED) || error.is(codes::QUOTA) => Code::NotAcquired,
         _ => Code::Refused,
     };
+    let says = |text: &str| error.rejection().is_some_and(|no| no.text.contains(text));
     let message = match error {
         _ if error.is(codes::BAD_PROOF) => format!("{error}: {NOT_OF_THIS_LOCK}"),
         _ if error.is(codes::CANCELLED) => CANCELLED.to_owned(),
         _ if error.is(codes::INVALID_COMMAND) => SERVER_TOO_OLD.to_owned(),
-// The parser has checked the ttl against the maximum of this version.
-_ if error.rejection().is_some_and(|no| no.text.contains("the ttl is too long")) =>
-"some servers run a version that allows a ttl of at most 24h: upgrade them first (invalid)".to_owned(),
+        // An older server refuses the locks of a claim with a count before it looks at the command.
+        _ if says("only a claim can name several locks") => SERVER_TOO_OLD.to_owned(),
+        // The parser has checked the ttl against the maximum of this version.
+        _ if says("the ttl is too long") => {
+            "some servers allow a ttl of at most 24h: upgrade them first (invalid)".to_owned()
+        }
         _ if error.is(codes::UNKNOWN_ZONE) => {
             format!("{error}: {}", suggested_commands::unknown_zone_advice())
         }
