@@ -30,7 +30,7 @@ fn fence_of(token: &str) -> &str {
 fn labels_and_taints_change_by_name_and_a_write_tells_what_it_removes() {
     let service = Service::start();
     for noun in ["label", "taint"] {
-        service.run_line(&format!("{noun} a os=13,ram=8u8 loaner=ann-"));
+        service.run_line(&format!("{noun} a os=13,ram=8u8 loaner=\"ann-\""));
         service.run_line(&format!("{noun} a ram- --explain"));
         assert_eq!(
             service.run_line(&format!("{noun} a os=14 loaner-")),
