@@ -14,6 +14,7 @@ use bytes::Bytes;
 use core::time::Duration;
 
 mod live_holders;
+mod pools;
 mod slices;
 
 fn sessions(

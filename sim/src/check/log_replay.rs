@@ -7,15 +7,12 @@ mod command_decoding;
 mod config_changes;
 mod convert;
 mod dry_runs;
-mod effects_match_answers;
 mod event_history;
 mod forced_releases;
-mod grants_match_claims;
 mod limits_and_queues;
 mod lock_updates;
 mod metadata;
 mod offer_timeouts;
-mod outdated_refusals;
 mod owners;
 mod past_holders;
 mod past_waiters;
@@ -53,7 +50,7 @@ use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
 use command_decoding::{decode_commands, is_answer_remembered};
 use convert::converted_fence;
-use grants_match_claims::{is_granted_as_requested, record_mode_coverage};
+use replies::grants_match_claims::{is_granted_as_requested, record_mode_coverage};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
 use tenure_core::base::limits::HISTORY_MAX;
@@ -122,7 +119,7 @@ pub struct LogReplay {
     closed: closed_zones::ClosedZones,
     rights: RightsChecker,
     /// The requests of users, and the rights that they may count on.
-    pub refusals: outdated_refusals::RefusalChecker,
+    pub refusals: replies::outdated_refusals::RefusalChecker,
     /// The open offers.
     pub offers: offer_timeouts::OfferChecker,
     restored: restored_machines::RestoredMachines,
@@ -177,7 +174,7 @@ impl LogReplay {
             metadata: metadata::MetadataLedger::default(),
             closed: closed_zones::ClosedZones::default(),
             rights: RightsChecker::default(),
-            refusals: outdated_refusals::RefusalChecker::default(),
+            refusals: replies::outdated_refusals::RefusalChecker::default(),
             offers: offer_timeouts::OfferChecker::default(),
             restored: restored_machines::RestoredMachines::default(),
             lease_ends: LeaseEndChecker::default(),
@@ -486,7 +483,7 @@ impl LogReplay {
                 self.on_reentered(command, grant, errors);
             }
             (Answer::Granted(grant), Operation::Acquire(acquire)) => {
-                let got = grants_match_claims::narrow_to_grant(acquire, grant);
+                let got = replies::grants_match_claims::narrow_to_grant(acquire, grant);
                 self.queue_order
                     .on_granted_at_once(command.zone, (&got, case.stamp), errors);
                 marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfMany);
@@ -698,7 +695,7 @@ impl LogReplay {
         errors: &mut Violations,
     ) {
         self.locks.on_grant(grant, self.stamp, at_once, errors);
-        if let Some(ms) = grants_match_claims::grant_ttl_ms(grant) {
+        if let Some(ms) = replies::grants_match_claims::grant_ttl_ms(grant) {
             let grant_id = (grant.zone, grant.fence);
             self.lease_ends.on_lease_set(grant_id, ms, errors);
         }

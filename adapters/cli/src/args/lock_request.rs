@@ -6,6 +6,7 @@ use super::parsers::{
 };
 use super::{Ttl, pairs_parser, selector_parser, tags_parser};
 use crate::args::holder_name;
+use crate::output::blockers::ClaimedLocks;
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};
 use std::time::Duration;
@@ -79,6 +80,13 @@ pub(crate) struct ClaimArgs {
 }
 
 impl ClaimArgs {
+    pub(crate) fn claimed_locks(&self) -> ClaimedLocks {
+        match self.labels {
+            Some(_) => ClaimedLocks::Pool,
+            None => ClaimedLocks::Named(self.named_locks().into_iter().cloned().collect()),
+        }
+    }
+
     /// All locks that the claim names. One for a pool names none.
     pub(crate) fn named_locks(&self) -> Vec<&Key> {
         let additional = self.and.iter().map(|part| &part.key);

@@ -1,22 +1,29 @@
 //! Describes the holders that block a request. The answer has only their names and fences, so the rest is
 //! looked up. If a server is too old or too slow for that, it is left out.
 
-use crate::args::ClaimArgs;
-use crate::connect::native_client::NOTICE_DELAY;
 use crate::output::duration::{format_duration, format_duration_rounded_up};
 use crate::output::escape::terminal_safe_text;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::lock_view::format_holder;
 use crate::output::text::join_with;
-use tenure_client::{Blocker, Client, HolderView};
+use std::time::Duration;
+use tenure_client::{Blocker, Client, HolderView, Key};
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_rt::clock;
+
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What a claim asks for.
+pub(crate) enum ClaimedLocks {
+    Pool,
+    Named(Vec<Key>),
+}
 
 /// The end of a message that lists the holders.
 pub(crate) async fn describe_blockers(
     client: &Client,
     by: &[Blocker],
-    claim: Option<&ClaimArgs>,
+    claim: Option<&ClaimedLocks>,
 ) -> String {
     let mut each = Vec::new();
     for holder in by {
@@ -33,15 +40,16 @@ pub(crate) async fn describe_blockers(
 pub(crate) async fn describe_blocker(
     client: &Client,
     by: &Blocker,
-    claim: Option<&ClaimArgs>,
+    claim: Option<&ClaimedLocks>,
 ) -> String {
     let holder = find_holder(client, by).await;
     let name = format_name(by, holder.as_ref());
     let mut text = format!("{name} under fence {}", by.fence);
     if let Some((claim, holder)) = claim.zip(holder.as_ref()) {
-        let named = claim.named_locks();
         let mut locks = holder.others.clone();
-        locks.retain(|key| claim.labels.is_some() || named.len() > 1 && named.contains(&key));
+        if let ClaimedLocks::Named(named) = claim {
+            locks.retain(|key| named.len() > 1 && named.contains(key));
+        }
         if !locks.is_empty() {
             text += " on ";
             text += &join_with(locks.iter().map(format_lock_name), " and ");
@@ -66,7 +74,7 @@ fn format_name(by: &Blocker, holder: Option<&HolderView>) -> String {
 
 /// The holder, with all its locks in `others`.
 async fn find_holder(client: &Client, by: &Blocker) -> Option<HolderView> {
-    let found = clock::timeout(NOTICE_DELAY, client.find_holder(by.fence)).await;
+    let found = clock::timeout(LOOKUP_TIMEOUT, client.find_holder(by.fence)).await;
     let mut view = found?.ok()??;
     let mut holder = view.holders.pop()?;
     holder.others.insert(0, view.key);

@@ -1,7 +1,6 @@
 //! Turns the errors of the Rust client into messages and exit codes.
 
-use crate::args::ClaimArgs;
-use crate::output::blockers::describe_blockers;
+use crate::output::blockers::{ClaimedLocks, describe_blockers};
 use crate::output::duration::{format_duration_rounded_up, to_millis};
 use crate::output::exit::{Code, Exit};
 use crate::output::suggested_commands;
@@ -11,7 +10,7 @@ use tenure_client::{Client, Error, Failed, codes};
 pub(crate) async fn not_acquired_error(
     client: &Client,
     error: &Error,
-    claim: Option<&ClaimArgs>,
+    claim: Option<&ClaimedLocks>,
 ) -> Exit {
     let mut exit = error_with_holders(client, error, claim).await;
     if error.is(codes::WAIT_TIMEOUT) {
@@ -40,13 +39,13 @@ pub(crate) async fn token_request_result<T>(
 pub(crate) async fn error_with_holders(
     client: &Client,
     error: &Error,
-    claim: Option<&ClaimArgs>,
+    claim: Option<&ClaimedLocks>,
 ) -> Exit {
     let by = error.rejection().map(|no| no.by.as_slice());
     let mut exit = refusal_error(error);
     exit.message += &match error.retry_after() {
         Some(time) => format!("; retry in {}", format_duration_rounded_up(to_millis(time))),
-        None if error.is(codes::NOT_FOUND) && claim.is_some_and(|it| it.labels.is_some()) => {
+        None if error.is(codes::NOT_FOUND) && matches!(claim, Some(ClaimedLocks::Pool)) => {
             ": add one with `tenure label NAME PAIRS`".to_owned()
         }
         None => describe_blockers(client, by.unwrap_or_default(), claim).await,

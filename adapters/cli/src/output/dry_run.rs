@@ -1,7 +1,6 @@
 //! Prints what a request would result in.
 
-use crate::args::ClaimArgs;
-use crate::output::blockers::{describe_blockers, name_blocker};
+use crate::output::blockers::{ClaimedLocks, describe_blockers, name_blocker};
 use crate::output::exit::Exit;
 use crate::output::lock_fields::{blocker_to_json, format_lock_name};
 use crate::output::lock_view;
@@ -16,7 +15,7 @@ use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 pub(crate) async fn print_dry_run_result(
     client: &Client,
     explained: &Explained,
-    claim: Option<&ClaimArgs>,
+    claim: Option<&ClaimedLocks>,
     details: Map<String, Value>,
     output: OutputFormat,
 ) -> Result<(), Exit> {

@@ -125,7 +125,7 @@ async fn submit_claim(
         ask_again,
         // Only the node checks a signature, so it must see each attempt that has one.
         content: (waits && ask_again.is_some() && key.is_none())
-            .then(|| ClaimContent::new(context.effective_identity(), &acquire)),
+            .then(|| ClaimContent::new(&acquire)),
         warnings,
     };
     if let Some(waiting) = context.resume_wait(&options) {

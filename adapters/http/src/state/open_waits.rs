@@ -25,28 +25,32 @@ use tenure_rt::{clock, lock, spawn};
 /// take this server for unresponsive.
 pub(crate) const PARKING_TIME: Duration = Duration::from_millis(OFFER_MS - ANSWER_MS);
 
-/// What all attempts of a claim have in common.
-#[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
+/// What all attempts of a claim have in common. Other users may have the same key.
+#[derive(Clone, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) struct WaitId {
     zone: ZoneId,
     key: RequestId,
+    identity: Identity,
 }
 
 impl WaitId {
-    pub(crate) const fn new(zone: ZoneId, key: RequestId) -> Self {
-        Self { zone, key }
+    pub(crate) const fn new(zone: ZoneId, key: RequestId, identity: Identity) -> Self {
+        Self {
+            zone,
+            key,
+            identity,
+        }
     }
 }
 
-/// A claim and its user, without what differs between attempts.
+/// A claim, without what differs between attempts.
 #[derive(PartialEq)]
 pub(crate) struct ClaimContent {
-    identity: Identity,
     claim: Acquire,
 }
 
 impl ClaimContent {
-    pub(crate) fn new(identity: Identity, claim: &Acquire) -> Box<Self> {
+    pub(crate) fn new(claim: &Acquire) -> Box<Self> {
         let mut claim = Acquire {
             wait_ms: 0,
             any: claim.any.map(|_| 0),
@@ -56,7 +60,7 @@ impl ClaimContent {
         if let Some(Ok(key)) = claim.parts.search_hash().map(|_| Key::from_path("pool")) {
             claim.parts = LockSet::one(key, claim.parts.first().mode).with_options_of(&claim.parts);
         }
-        Box::new(Self { identity, claim })
+        Box::new(Self { claim })
     }
 }
 
@@ -94,9 +98,9 @@ struct ParkedCall {
 impl OpenWaits {
     /// Takes the parked call of this claim. A different claim with the same key gets none. Neither does
     /// one whose wait has ended meanwhile: only the log knows whether its grant still holds.
-    pub(crate) fn resume(&self, id: WaitId, content: &ClaimContent) -> Option<WaitingCall> {
+    pub(crate) fn resume(&self, id: &WaitId, content: &ClaimContent) -> Option<WaitingCall> {
         let mut table = lock(&self.0);
-        let parked = &mut table.entries.get_mut(&id)?.parked;
+        let parked = &mut table.entries.get_mut(id)?.parked;
         let parked = parked
             .take_if(|it| it.content.as_deref() == Some(content) && !it.waiting.call.has_reply())?;
         Some(parked.waiting)
@@ -113,7 +117,7 @@ impl OpenWaits {
             _replaced: sender,
             parked: None,
         };
-        table.entries.insert(id, entry);
+        table.entries.insert(id.clone(), entry);
         Attempt {
             waits: self.clone(),
             id,

@@ -26,15 +26,14 @@ fn claim(strategy: &str) -> String {
 #[test]
 fn each_strategy_uses_all_of_a_large_pool_and_only_what_the_user_may_lock() {
     test(async {
-        let is_full = std::env::var_os("TENURE_FULL_SIZE").is_some_and(|value| value == "1");
-        let size = if is_full { 2000 } else { 80 };
+        let size = 80;
         for strategy in STRATEGIES {
             let world = World::with_pool(size).await;
             world
                 .post_ok("/v1/locks/alien:label?set=kind=android,team=other")
                 .await;
-            add(&world, "lab", "read *").await;
             let lab = add(&world, "lab", "lock dev/*").await;
+            world.post_ok("/v1/users/lab:allow?right=read%20*").await;
             let take =
                 async |address: &str| world.request(Method::POST, address, &[&lab], "").await;
             let mut names = Vec::new();

@@ -108,7 +108,7 @@ fn an_edit_reads_each_form_of_names_and_refuses_what_would_do_nothing() {
     test(async {
         let world = World::real().await;
         for body in [
-            "remove=a,+b",
+            r#"{"remove":"a, b"}"#,
             r#"{"remove":["a","b"]}"#,
             r#"{"remove":"b,a"}"#,
         ] {

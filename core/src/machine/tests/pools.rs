@@ -1,16 +1,10 @@
-//! The search of a pool, and claims for several of its locks.
+//! Claims for one or several locks of a pool.
 
 use super::handover::with_owner;
 use super::tag_edits::edit_taints;
-use super::taints::{tags, wait_for};
+use super::taints::wait_for;
 use super::*;
-use crate::config::PermittedLocks;
-use crate::protocol::tag_edit::TagEdit;
-use crate::query::{PoolSearch, QueryProgress, QueryReader, Selector};
-use alloc::collections::BTreeSet;
-use alloc::format;
 use alloc::string::{String, ToString};
-use core::task::Poll;
 
 const NONE: RetryIdentity = RetryIdentity::None;
 const POOL: [&str; 3] = ["d/1", "d/2", "d/3"];
@@ -102,92 +96,4 @@ fn a_retry_may_name_other_locks_but_no_other_search_or_count() {
         world.execute(key(2), found_by(Some(7), any_of(&POOL, 2))),
         reused
     );
-}
-
-fn device(number: usize) -> String {
-    format!("d/{number:04}")
-}
-
-impl World {
-    fn with_devices(count: usize) -> Self {
-        let mut world = Self::new();
-        for number in 0..count {
-            let label = TagEdit::labels(path(&device(number)), tags("kind=android"));
-            world.batch_unaudited(&[(NONE, Operation::EditTags(label))]);
-        }
-        world
-    }
-
-    /// The names that a search finds in slices of this work, and all its work.
-    fn search_pool(
-        &self,
-        prefers_first: bool,
-        seed: u64,
-        slice: usize,
-    ) -> (BTreeSet<String>, usize) {
-        let search = PoolSearch {
-            labels: Selector::parse("kind=android").ok(),
-            prefers_first,
-            seed,
-            ..PoolSearch::default()
-        };
-        let all = PermittedLocks::ALL;
-        let reader = QueryReader {
-            machine: &self.machine,
-            zone: ZoneId::new(self.zone),
-            visible: &all,
-            now: self.machine.stamp(),
-        };
-        let mut progress = QueryProgress::default();
-        let mut work = 0;
-        loop {
-            let mut budget = ReadBudget::new(slice);
-            let polled = reader.poll_pool(&search, &all, &mut progress, &mut budget);
-            work += budget.spent();
-            if let Poll::Ready(page) = polled {
-                return (
-                    page.locks.iter().map(|it| it.key.to_string()).collect(),
-                    work,
-                );
-            }
-        }
-    }
-}
-
-#[test]
-fn a_search_finds_free_locks_first_whatever_its_start_and_budget() {
-    let mut world = World::with_devices(150);
-    let mut free = BTreeSet::from_iter((0..150).map(device));
-    for (seed, number) in (0..).zip((0..150).map(|it| it * 7 % 150)) {
-        for prefers_first in [false, true] {
-            let found = world.search_pool(prefers_first, seed, usize::MAX).0;
-            assert_eq!(found.len(), 64);
-            assert_eq!(found.intersection(&free).count(), free.len().min(64));
-            assert!(!prefers_first || free.iter().take(32).all(|it| found.contains(it)));
-            assert_eq!(world.search_pool(prefers_first, seed, 1).0, found);
-        }
-        let name = device(number);
-        let change = match seed % 3 {
-            0 => edit_taints(path(&name), "broken=yes", &[]),
-            _ => lease(&name),
-        };
-        world.batch_unaudited(&[(NONE, change)]);
-        free.remove(&name);
-    }
-}
-
-#[test]
-fn searches_spread_over_a_large_pool_and_cost_as_much_as_in_a_small_one() {
-    let small = World::with_devices(64);
-    let large = World::with_devices(2000);
-    for prefers_first in [false, true] {
-        let mut named = BTreeSet::new();
-        for seed in 0..200 {
-            let (found, work) = large.search_pool(prefers_first, seed, usize::MAX);
-            // A random start may take a few more tries.
-            assert!(work < small.search_pool(prefers_first, seed, usize::MAX).1 * 11 / 10);
-            named.extend(found);
-        }
-        assert!(named.len() > 1800, "{}", named.len());
-    }
 }

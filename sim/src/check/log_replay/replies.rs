@@ -9,6 +9,10 @@ use tenure_core::config::{self, ConfigRelation};
 use tenure_core::machine::{Machine, StateScope};
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 
+pub(super) mod effects_match_answers;
+pub(super) mod grants_match_claims;
+pub(super) mod outdated_refusals;
+
 impl LogReplay {
     /// Checks that the configuration of a server is one that the log produced.
     pub fn check_config_version(

@@ -160,7 +160,7 @@ pub(crate) async fn report_acquire_result(
             Ok(guard)
         }
         Err(error) => {
-            let mut exit = not_acquired_error(client, &error, Some(claim)).await;
+            let mut exit = not_acquired_error(client, &error, Some(&claim.claimed_locks())).await;
             let ahead =
                 clock::timeout(NOTICE_DELAY, find_waiting_writer(client, claim, &error)).await;
             if let Some(writer) = ahead.flatten() {

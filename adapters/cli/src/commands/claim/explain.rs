@@ -26,7 +26,8 @@ pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
     }
     let client = connect_client(&args.view.service)?;
     let request = build_acquire_request(&client, args);
-    let claim = Some(&args.claim);
+    let locks = args.claim.claimed_locks();
+    let claim = Some(&locks);
     let explained = match request.clone().explain().await {
         Ok(seen) => seen.value,
         Err(error) => return Err(error_with_holders(&client, &error, claim).await),

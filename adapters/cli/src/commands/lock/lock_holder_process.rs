@@ -222,7 +222,7 @@ async fn print_holder_while_waiting(
             ([], [], Some(_)) => "a permit of a limit".to_owned(),
             (_, _, Some(_)) => "one of its locks or limits".to_owned(),
         };
-        let holder = describe_blocker(client, by, Some(claim)).await;
+        let holder = describe_blocker(client, by, Some(&claim.claimed_locks())).await;
         eprintln!("tenure: waiting for {subject}, held by {holder}");
     }
     pending().await

@@ -2,14 +2,23 @@
 
 use crate::context::Context;
 use crate::response::problem::Problem;
+use std::time::Duration;
 use tenure_core::base::ids::Fence;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::query::LockView;
+use tenure_rt::clock;
+
+/// Three lookups must not use up the 2 s for which a library waits for an answer.
+const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 
 async fn find_holder(context: &Context, fence: Fence, is_stale: bool) -> Option<LockView> {
     let query = Query::Holder { fence }.into_request(is_stale);
-    match context.for_internal_query().query_node(query).await.ok()? {
+    let context = context.for_internal_query();
+    match clock::timeout(LOOKUP_TIMEOUT, context.query_node(query))
+        .await?
+        .ok()?
+    {
         Reply::Locks { mut page, .. } => page.locks.pop(),
         _ => None,
     }

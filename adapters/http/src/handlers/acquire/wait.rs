@@ -77,7 +77,9 @@ impl Context {
 
     fn wait_id(&self, client: RetryIdentity) -> Option<WaitId> {
         match client {
-            RetryIdentity::Key(key) => Some(WaitId::new(self.zone(), key)),
+            RetryIdentity::Key(key) => {
+                Some(WaitId::new(self.zone(), key, self.effective_identity()))
+            }
             RetryIdentity::None | RetryIdentity::Session { .. } => None,
         }
     }
@@ -86,7 +88,7 @@ impl Context {
     pub(crate) fn resume_wait(&self, options: &WaitOptions) -> Option<WaitingCall> {
         let content = options.content.as_deref().filter(|_| !self.is_dry_run())?;
         let id = self.wait_id(options.client)?;
-        self.state().open_waits.resume(id, content)
+        self.state().open_waits.resume(&id, content)
     }
 
     /// Answers a claim whose `first` answer has come from the log.

@@ -1,6 +1,6 @@
 //! What claims ask for, and what they get.
 
-use super::PendingClaim;
+use crate::check::log_replay::PendingClaim;
 use crate::check::work_items::is_channel_of_queue;
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::protocol::answer::Grant;
@@ -8,7 +8,7 @@ use tenure_core::protocol::command::{Acquire, Lifetime, Mode, Operation};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The claim reduced to what it got: a claim for any of several locks becomes a claim for the chosen ones.
-pub(super) fn narrow_to_grant(acquire: &Acquire, grant: &Grant) -> Acquire {
+pub(in crate::check::log_replay) fn narrow_to_grant(acquire: &Acquire, grant: &Grant) -> Acquire {
     let acquire = acquire.clone();
     match acquire.any {
         None => acquire,
@@ -20,7 +20,7 @@ pub(super) fn narrow_to_grant(acquire: &Acquire, grant: &Grant) -> Acquire {
 }
 
 /// How long a grant lives without renewal; none if it has no end of its own.
-pub(super) const fn grant_ttl_ms(grant: &Grant) -> Option<u64> {
+pub(in crate::check::log_replay) const fn grant_ttl_ms(grant: &Grant) -> Option<u64> {
     match grant.life {
         Lifetime::Lease { ttl_ms } | Lifetime::Fixed { ms: ttl_ms } => Some(ttl_ms),
         Lifetime::Static => grant.remaining_ms,
@@ -29,7 +29,10 @@ pub(super) const fn grant_ttl_ms(grant: &Grant) -> Option<u64> {
 }
 
 /// Whether a claim got what it waited for. The capacity of permits may have changed meanwhile.
-pub(super) fn is_granted_as_requested(claim: &PendingClaim, granted: &LockSet) -> bool {
+pub(in crate::check::log_replay) fn is_granted_as_requested(
+    claim: &PendingClaim,
+    granted: &LockSet,
+) -> bool {
     let requested = &claim.parts;
     if requested.is_for_item() {
         return is_channel_of_queue(requested, granted);
@@ -53,7 +56,7 @@ pub(super) fn is_granted_as_requested(claim: &PendingClaim, granted: &LockSet) -
     keys(requested) == keys(granted) && requested.iter().zip(granted.iter()).all(same)
 }
 
-pub(super) fn record_mode_coverage(parts: &LockSet, marks: &mut Marks) {
+pub(in crate::check::log_replay) fn record_mode_coverage(parts: &LockSet, marks: &mut Marks) {
     for part in parts.iter() {
         match part.mode {
             Mode::Exclusive | Mode::Shared => {}

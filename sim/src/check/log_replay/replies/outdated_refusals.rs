@@ -1,8 +1,8 @@
 //! A key or a right that was acknowledged before a request arrived is not refused, unless the log has
 //! removed it since. Clients do not repeat such a refusal, so a server that is behind must not give it.
 
-use super::super::Violations;
-use super::super::rights::{may_edit, may_lock};
+use crate::check::Violations;
+use crate::check::rights::{may_edit, may_lock};
 use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{Slot, Tag};
@@ -31,7 +31,11 @@ pub struct RefusalChecker {
 
 impl RefusalChecker {
     /// Records the rights after the entry of `slot`.
-    pub(super) fn record_rights(&mut self, slot: Slot, shared: &SharedConfig) {
+    pub(in crate::check::log_replay) fn record_rights(
+        &mut self,
+        slot: Slot,
+        shared: &SharedConfig,
+    ) {
         let last = self.versions.last();
         if last.is_none_or(|(_, last)| last != shared.rights()) {
             self.versions.push((slot, shared.rights().clone()));
@@ -93,7 +97,11 @@ impl RefusalChecker {
     }
 
     /// Whether the rights at `slot` and all later ones fulfil a condition.
-    pub(super) fn holds_since(&self, slot: Slot, condition: impl Fn(&Rights) -> bool) -> bool {
+    pub(in crate::check::log_replay) fn holds_since(
+        &self,
+        slot: Slot,
+        condition: impl Fn(&Rights) -> bool,
+    ) -> bool {
         let later = self.versions.partition_point(|(from, _)| *from <= slot);
         later.checked_sub(1).is_some_and(|first| {
             self.versions[first..]

@@ -1,13 +1,13 @@
 //! Compares the effects of commands with what their clients were told.
 
-use super::super::Violations;
-use super::{AnsweredCommand, LogReplay};
+use crate::check::Violations;
+use crate::check::log_replay::{AnsweredCommand, LogReplay};
 use tenure_core::protocol::answer::Answer;
 
 impl LogReplay {
     /// A command was answered. If it took effect, its client must not have been told that it would
     /// not.
-    pub(super) fn check_effect_allowed(
+    pub(in crate::check::log_replay) fn check_effect_allowed(
         &mut self,
         case: &AnsweredCommand<'_>,
         errors: &mut Violations,
