@@ -218,7 +218,9 @@ fn describe_lost_pairs(old: &Tags, new: &Tags) -> impl Iterator<Item = String> {
 fn report_lost_pairs(noun: &str, old: &Tags, new: Option<&Tags>) {
     let lost = join_with(describe_lost_pairs(old, new.unwrap_or(old)), " and ");
     if !lost.is_empty() {
-        eprintln!("tenure: --{noun}s {lost}; `tenure {noun}` changes single {noun}s");
+        eprintln!(
+            "tenure: --{noun}s {lost}; `tenure label` and `tenure taint` change single pairs"
+        );
     }
 }
 

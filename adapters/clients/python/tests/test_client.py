@@ -173,7 +173,7 @@ class Threads(WithClient):
         for release in (lock.release, booking.release):
             with self.assertLogs("tenure") as logs:
                 release()
-            self.assertRegex(logs.output[0], f"too late.*{self.name}")
+            self.assertRegex(logs.output[-1], f"too late.*{self.name}")
         with self.assertNoLogs("tenure"):
             self.client.lock(self.name).acquire().release()
 

@@ -101,15 +101,18 @@ fn of_twenty_waiting_claims_with_one_owner_one_wins() {
 }
 
 #[test]
-fn an_owner_takes_no_second_lock_of_a_pool_and_no_second_permit_of_its_pairs() {
-    let mut world = World::new();
+fn an_owner_takes_no_second_permit_of_its_pairs_and_below_level_5_no_second_lock_of_a_pool() {
     let mut pool = with_owner("ci", claim(&[("a", Exclusive), ("b", Exclusive)], 0));
     if let Operation::Acquire(acquire) = &mut pool {
         acquire.any = Some(0);
     }
     let pairs = Key::from_text("{repo=web}").unwrap().limited(1).unwrap();
     let permit = Operation::Acquire(Acquire::of(LockSet::one(pairs, Shared), LEASE));
-    for claim in [pool, with_owner("ci", permit)] {
+    for (level, claim) in [
+        (Level::VERSION_0_3, pool),
+        (Level::LATEST, with_owner("ci", permit)),
+    ] {
+        let mut world = World::at_level(level, Limits::default());
         world.granted(NONE, claim.clone());
         assert!(is_owned(&world.execute(NONE, claim)));
     }

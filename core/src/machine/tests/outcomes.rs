@@ -110,7 +110,12 @@ fn a_claim_for_any_skips_the_locks_that_it_does_not_get() {
     world.granted(NONE, adopt("d/1", fence));
     assert_eq!(
         world.outcomes(),
-        ["released", "skipped", "granted", "adopted"]
+        [
+            "released",
+            "skipped",
+            "granted",
+            "adopted ann took over the lock"
+        ]
     );
 }
 
