@@ -2,7 +2,7 @@
 
 use super::Cost::{self, AllOverrides, Point, Sliced};
 use super::SIZE;
-use super::rig::tag_of;
+use super::rig::{Rig, tag_of};
 use super::state::{
     LONG_MS, LargeState, answer, claim, claim_of, keep_alive_as_user, key, limited, open_session,
     proof, push, request, request_as, session, set_limit, taint, ticket,
@@ -85,14 +85,13 @@ fn read_as_host(large: &mut LargeState) {
 }
 
 /// The commands that end large parts of the state.
-/// Fills another long queue, and refuses all its claims by a taint.
-fn refuse_long_queue(large: &mut LargeState) {
-    let rig = &mut large.rig;
+/// Fills another queue as long as the one that has ended, and refuses all its claims by a taint.
+fn refuse_long_queue(rig: &mut Rig) {
     let before = rig.machine().tickets_len();
-    rig.fill(1 + SIZE.waiters, |_| {
+    rig.fill(1 + SIZE.waiters / 2, |_| {
         claim("doomed", Mode::Exclusive, LONG_MS)
     });
-    assert_eq!(rig.machine().tickets_len(), before + SIZE.waiters);
+    assert_eq!(rig.machine().tickets_len(), before + SIZE.waiters / 2);
     rig.check("fill a queue", Sliced, SIZE.crowd);
     let freeze = TagEdit::taints(
         key("doomed"),
@@ -104,7 +103,6 @@ fn refuse_long_queue(large: &mut LargeState) {
 }
 
 pub(super) fn end_all(large: &mut LargeState) {
-    refuse_long_queue(large);
     let (rig, (session, _)) = (&mut large.rig, large.session);
     rig.fill(1, |_| ClientRequest::RemoveLimit {
         name: "repo".into(),
@@ -115,6 +113,7 @@ pub(super) fn end_all(large: &mut LargeState) {
     rig.check("force a lock that many readers wait for", Sliced, 1);
     // A route has cancelled one of them.
     assert_eq!(before - rig.machine().tickets_len(), SIZE.waiters / 2 - 1);
+    refuse_long_queue(rig);
     let before = rig.machine().locks_len();
     let cause = cause();
     let kill = request_as("ops", ClientRequest::Kill(Kill { session, cause }));
