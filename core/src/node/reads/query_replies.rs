@@ -58,6 +58,7 @@ impl Node {
         self.answer_query(identity, reader, &ready.query, progress, budget)
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each query")]
     fn answer_query(
         &self,
         identity: &Identity,
@@ -66,8 +67,10 @@ impl Node {
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Reply> {
-        let (zone, sight) = (reader.zone, reader.visible);
-        let (slot, stamp) = (self.machine.applied(), reader.now);
+        let zone = reader.zone;
+        let sight = reader.visible;
+        let slot = self.machine.applied();
+        let stamp = reader.now;
         Poll::Ready(match query {
             Query::Config => self.config_reply(stamp, budget),
             Query::Snapshot => self.backup_reply(),
@@ -128,42 +131,21 @@ impl Node {
                 budget.charge(sight.pattern_count());
                 self.history_reply(identity, sight, live)
             }
-            Query::List(_) | Query::Search(_) | Query::Pool(_) | Query::Holder { .. } => {
-                let page = ready!(self.poll_lock_page(identity, reader, query, progress, budget));
-                Reply::Locks { page, slot, stamp }
+            Query::List(listing) => {
+                let page = ready!(reader.poll_lock_list(listing, None, progress, budget));
+                locks_reply(reader, page)
             }
-        })
-    }
-
-    #[expect(
-        clippy::wildcard_enum_match_arm,
-        reason = "the caller lists all queries"
-    )]
-    fn poll_lock_page(
-        &self,
-        identity: &Identity,
-        reader: QueryReader<'_>,
-        query: &Query,
-        progress: &mut QueryProgress,
-        budget: &mut ReadBudget,
-    ) -> Poll<Page> {
-        let page = match query {
-            Query::List(listing) => reader.poll_lock_list(listing, None, progress, budget),
             Query::Search(search) => {
-                reader.poll_lock_list(search.listing(), Some(search), progress, budget)
+                let page = reader.poll_lock_list(search.listing(), Some(search), progress, budget);
+                locks_reply(reader, ready!(page))
             }
             Query::Pool(search) => {
-                let lockable = self.permitted_locks((identity, reader.zone), Verb::Lock);
-                reader.poll_pool(search, &lockable.unwrap_or_default(), progress, budget)
+                let lockable = self.permitted_locks((identity, zone), Verb::Lock);
+                let page =
+                    reader.poll_pool(search, &lockable.unwrap_or_default(), progress, budget);
+                locks_reply(reader, ready!(page))
             }
-            Query::Holder { fence } => Poll::Ready(reader.find_holder(*fence, budget)),
-            _ => panic!("the query is answered with a page of locks"),
-        };
-        page.map(|mut page| {
-            for view in &mut page.locks {
-                redact_lock_view(view, reader.visible);
-            }
-            page
+            Query::Holder { fence } => locks_reply(reader, reader.find_holder(*fence, budget)),
         })
     }
 
@@ -255,5 +237,16 @@ impl Node {
             slot: self.machine.applied(),
             stamp: reader.now,
         })
+    }
+}
+
+fn locks_reply(reader: QueryReader<'_>, mut page: Page) -> Reply {
+    for view in &mut page.locks {
+        redact_lock_view(view, reader.visible);
+    }
+    Reply::Locks {
+        page,
+        slot: reader.machine.applied(),
+        stamp: reader.now,
     }
 }

@@ -228,7 +228,7 @@ impl LogReplay {
         }
         for ticket in returned {
             self.queue_order.rejoin_queues(ticket);
-            let kept = self.kept_candidates(&self.tickets[&ticket]);
+            let kept = self.candidates_certain_to_be_queued(&self.tickets[&ticket]);
             self.queue_order.join_queues(ticket, kept);
         }
     }
@@ -284,12 +284,15 @@ impl LogReplay {
         if claim.acquire().is_none_or(|it| it.any.is_none()) {
             return claim.parts.iter().all(is_free);
         }
-        let free = self.kept_candidates(claim).into_iter().filter(is_free);
+        let free = self
+            .candidates_certain_to_be_queued(claim)
+            .into_iter()
+            .filter(is_free);
         free.count() >= claim.parts.wanted_count()
     }
 
     /// A claim for any drops a lock that is shared by permits when it returns, or has no room.
-    fn kept_candidates(&self, claim: &PendingClaim) -> Vec<Part> {
+    fn candidates_certain_to_be_queued(&self, claim: &PendingClaim) -> Vec<Part> {
         let zone = claim.command.zone;
         let defaults = Limits::default();
         let has_room =
