@@ -45,11 +45,24 @@ type Error struct {
 	Status  int      `json:"status"`  // the HTTP status
 	Field   string   `json:"field"`   // the parameter that is wrong, if any
 	Holders []Holder `json:"holders"` // those that block a claim
+
+	// Blockers are the same holders, with what servers from version 0.4 add.
+	Blockers []Blocker `json:"-"`
+}
+
+// A Blocker is a holder that blocks a claim. What it lacks, or the server has not
+// told, is zero.
+type Blocker struct {
+	Holder
+	User            string `json:"user"`
+	Owner           string `json:"owner"`
+	RemainingMillis int64  `json:"remaining_ms"` // until it expires, unless it is renewed
 }
 
 func newError(refusal *transport.Refusal) *Error {
 	e := new(Error)
 	_ = json.Unmarshal(refusal.Body, e) // it is JSON, and a field of another type is left out
+	_ = json.Unmarshal(refusal.Body, &struct{ Holders *[]Blocker }{&e.Blockers})
 	e.Code, e.Status, e.Detail = refusal.Code, refusal.Status, refusal.Detail
 	if e.Code == "unknown-field" && (e.Field == "owner" || e.Field == "adopt") {
 		e.Detail += "; owners and exclusive adoption need version 0.3 on all servers"

@@ -46,13 +46,29 @@ func (c *Client) Inspect(ctx context.Context, name string) (State, error) {
 // Verify reports whether the grant with this fencing token holds a lock. The
 // grant may end while the answer is on its way.
 func (c *Client) Verify(ctx context.Context, name string, fence uint64) (bool, error) {
+	found, err := c.verify(ctx, name, fence)
+	return found.Held, err
+}
+
+// VerifyUnlessRevoked is like [Client.Verify], but false if an operator has revoked
+// the grant. Servers before version 0.4 do not tell that.
+func (c *Client) VerifyUnlessRevoked(ctx context.Context, name string, fence uint64) (bool, error) {
+	found, err := c.verify(ctx, name, fence)
+	return found.Held && found.Revoked == nil, err
+}
+
+type verdict struct {
+	Held    bool
+	Revoked *int64 `json:"revoked_ms"`
+}
+
+func (c *Client) verify(ctx context.Context, name string, fence uint64) (found verdict, _ error) {
 	if err := checkNames(name); err != nil {
-		return false, err
+		return found, err
 	}
-	var verdict struct{ Held bool }
 	r := &transport.Request{Method: "POST", Path: lockPath(name, ":verify"), Body: map[string]uint64{"fence": fence}}
-	_, err := c.send(ctx, r, &verdict)
-	return verdict.Held, err
+	_, err := c.send(ctx, r, &found)
+	return found, err
 }
 
 // Watch yields the state of a lock, and then each change. It may skip a brief

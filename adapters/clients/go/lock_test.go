@@ -679,6 +679,27 @@ func TestTaintsFieldsAndVerify(t *testing.T) {
 	Equal(t, Must(c.Verify(ctx, "tainted", lock.Fence())), false)
 }
 
+func TestARefusalDescribesItsHolders(t *testing.T) {
+	lock := Must(c.Lock(ctx, t.Name(), tenure.Owner("qa"), tenure.TTL(time.Hour)))
+	var refusal *tenure.Error
+	Equal(t, errors.As(c.Request(ctx, "POST", "/v1/locks/"+t.Name(), nil, nil), &refusal), true)
+	blocker := refusal.Blockers[0]
+	Equal(t, blocker.Holder, refusal.Holders[0])
+	Equal(t, blocker.Fence, lock.Fence())
+	Equal(t, blocker.Owner, "qa")
+	Equal(t, blocker.RemainingMillis > 3_000_000, true)
+}
+
+func TestOnlyVerifyAcceptsARevokedGrant(t *testing.T) {
+	fence := Must(c.Lock(ctx, t.Name(), tenure.TTL(time.Hour))).Fence()
+	Equal(t, Must(c.VerifyUnlessRevoked(ctx, t.Name(), fence)), true)
+	Equal(t, Must(c.VerifyUnlessRevoked(ctx, t.Name(), fence+1)), false)
+	fields := map[string]any{"fence": fence, "after": "1h", "reason": "a test"}
+	Expect(t, c.Request(ctx, "POST", "/v1/locks/"+t.Name()+":revoke", fields, nil), nil)
+	Equal(t, Must(c.VerifyUnlessRevoked(ctx, t.Name(), fence)), false)
+	Equal(t, Must(c.Verify(ctx, t.Name(), fence)), true)
+}
+
 func TestTheGrantPublishesTheLeadersValue(t *testing.T) {
 	m := NewMock(t, OK(Granted))
 	Must(clientOf(t, 0, m).Campaign(ctx, "a", "here"))

@@ -7,7 +7,7 @@ import type { Mode } from "./modes.js";
 import { type Name, type Pairs, type Value, lockPath, nameText, pairsJson } from "./names.js";
 import type * as api from "./openapi.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
-import type { PoolOptions, PushOptions, RequestOptions, TakeOptions } from "./options.js";
+import type { PoolOptions, PushOptions, RequestOptions, TakeOptions, VerifyOptions } from "./options.js";
 import { OwnedLock } from "./owned.js";
 import { type ClientOptions, settingsOf } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
@@ -145,9 +145,10 @@ export class Client implements AsyncDisposable {
     }
 
     /** Whether the grant with this fencing token still holds the lock. */
-    async verify(name: Name, fence: number, { signal }: Cancellable = {}): Promise<boolean> {
+    async verify(name: Name, fence: number, { signal, unlessRevoked }: VerifyOptions = {}): Promise<boolean> {
         const request = { method: "POST", path: `${lockPath(name)}:verify`, body: { fence }, signal } as const;
-        return (await this.#transport.send<Verified>(request)).body.held;
+        const { held, revoked_ms } = (await this.#transport.send<Verified>(request)).body;
+        return held && !(unlessRevoked && revoked_ms !== undefined);
     }
 
     /** The holder of a lock (the first, if it has several), or `null`. */

@@ -62,6 +62,11 @@ export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {
     exclusive?: boolean;
 }
 
+export interface VerifyOptions extends Cancellable {
+    /** A revoked grant does not count. That needs servers of version 0.4. */
+    unlessRevoked?: boolean;
+}
+
 export interface RenewOptions extends Cancellable {
     /** The new ttl. Default: the lock's own. */
     ttl?: Duration;

@@ -48,6 +48,14 @@ test("a revoked lock lasts only as long as the operator allows", async (t) => {
     assert.throws(() => lock.check(), /revoked/);
 });
 
+test("a check can refuse a revoked grant", async (t) => {
+    for (const revoked_ms of [undefined, 0]) {
+        const client = new Client({ urls: (await mock(t, () => [200, { lock: "a", held: true, revoked_ms }])).urls });
+        assert(await client.verify("a", 7));
+        assert.equal(await client.verify("a", 7, { unlessRevoked: true }), revoked_ms === undefined);
+    }
+});
+
 test("a lost lock is released only after its block, and its item is not done", async (t) => {
     const suspend = suspender(t);
     const { urls, seen } = await mock(t, () => [200, { ...GRANT[1], item: { item: "1" } }]);

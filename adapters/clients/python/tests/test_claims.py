@@ -403,3 +403,11 @@ class Options(WithClient):
                 until(lambda: any("no reference" in line for line in logs.output))
             with suspended(3600):
                 self.assertTrue(lost.wait(25))
+
+    def test_a_check_can_refuse_a_revoked_grant(self) -> None:
+        with self.client.lock(self.name, ttl="1h") as lock:
+            self.assertTrue(self.client.verify(self.name, lock.fence, unless_revoked=True))
+            fields = {"fence": lock.fence, "after": "1h", "reason": "a test"}
+            self.client.request("POST", f"/v1/locks/{self.name}:revoke", fields)
+            self.assertFalse(self.client.verify(self.name, lock.fence, unless_revoked=True))
+            self.assertTrue(self.client.verify(self.name, lock.fence))

@@ -15,6 +15,7 @@ export interface Verified {
     lock: string;
     fence: number;
     held: boolean;
+    revoked_ms?: number;
     remaining_ms?: number | null;
 }
 interface Adoption {

@@ -1,7 +1,7 @@
 import { Item, Leadership, Lock } from "./lock.js";
 import { type Name, type Pairs, type Value } from "./names.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
-import type { PoolOptions, PushOptions, RequestOptions, TakeOptions } from "./options.js";
+import type { PoolOptions, PushOptions, RequestOptions, TakeOptions, VerifyOptions } from "./options.js";
 import { OwnedLock } from "./owned.js";
 import { type ClientOptions } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState } from "./state.js";
@@ -40,7 +40,7 @@ export declare class Client implements AsyncDisposable {
     /** The grant by which an `owner` of this client's user holds a lock, or `null`. */
     findOwned(name: Name, owner: string, { signal }?: Cancellable): Promise<OwnedLock | null>;
     /** Whether the grant with this fencing token still holds the lock. */
-    verify(name: Name, fence: number, { signal }?: Cancellable): Promise<boolean>;
+    verify(name: Name, fence: number, { signal, unlessRevoked }?: VerifyOptions): Promise<boolean>;
     /** The holder of a lock (the first, if it has several), or `null`. */
     locked(name: Name, options?: Cancellable): Promise<Holder | null>;
     /** All holders of a lock, and the length of its queue. */

@@ -111,9 +111,10 @@ class Client {
         return held ? new owned_js_1.OwnedLock(this.#transport, path, owner, fence) : null;
     }
     /** Whether the grant with this fencing token still holds the lock. */
-    async verify(name, fence, { signal } = {}) {
+    async verify(name, fence, { signal, unlessRevoked } = {}) {
         const request = { method: "POST", path: `${(0, names_js_1.lockPath)(name)}:verify`, body: { fence }, signal };
-        return (await this.#transport.send(request)).body.held;
+        const { held, revoked_ms } = (await this.#transport.send(request)).body;
+        return held && !(unlessRevoked && revoked_ms !== undefined);
     }
     /** The holder of a lock (the first, if it has several), or `null`. */
     async locked(name, options = {}) {

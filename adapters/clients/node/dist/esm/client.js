@@ -87,9 +87,10 @@ export class Client {
         const { held, fence } = (await this.#transport.send(request)).body;
         return held ? new OwnedLock(this.#transport, path, owner, fence) : null;
     }
-    async verify(name, fence, { signal } = {}) {
+    async verify(name, fence, { signal, unlessRevoked } = {}) {
         const request = { method: "POST", path: `${lockPath(name)}:verify`, body: { fence }, signal };
-        return (await this.#transport.send(request)).body.held;
+        const { held, revoked_ms } = (await this.#transport.send(request)).body;
+        return held && !(unlessRevoked && revoked_ms !== undefined);
     }
     async locked(name, options = {}) {
         return (await this.inspect(name, options)).holders[0] ?? null;

@@ -136,13 +136,22 @@ def inspect(
 
 
 def verify(
-    servers: Servers, spawner: Spawner, name: Name, fence: int, *, timeout: Duration | None = None
+    servers: Servers,
+    spawner: Spawner,
+    name: Name,
+    fence: int,
+    *,
+    unless_revoked: bool = False,
+    timeout: Duration | None = None,
 ) -> Steps[bool]:
-    """Whether the grant with this fencing token still holds the lock."""
+    """Whether the grant with this fencing token still holds the lock.
+
+    With `unless_revoked` a revoked grant does not count. That needs servers of version 0.4.
+    """
     route = lock_route(lock_name(name), ":verify")
     asking = Request("POST", route, {"fence": fence}, ends=end_of(timeout))
     verified: VerifiedBody = (yield from ask(servers, asking, spawner)).body
-    return verified["held"]
+    return verified["held"] and not (unless_revoked and "revoked_ms" in verified)
 
 
 def request(

@@ -110,6 +110,12 @@ public final class Client implements AutoCloseable {
         return services.verify(name, Map.of("fence", fence)).isTrue("held");
     }
 
+    /** Like {@link #verify}, but false for a revoked grant. Servers before version 0.4 do not tell of that. */
+    public boolean verifyUnlessRevoked(String name, long fence) throws InterruptedException {
+        var verdict = services.verify(name, Map.of("fence", fence));
+        return verdict.isTrue("held") && !verdict.has("revoked_ms");
+    }
+
     /** Finds the grant by which an {@link LockOptions#owner owner} of this client's user holds a lock. */
     public Optional<OwnedLock> findOwned(String name, String owner) throws InterruptedException {
         return Optional.of(services.verify(name, Map.of("owner", owner)))

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static tenure.internal.base.Time.SECOND;
 
 import java.time.Duration;
@@ -15,12 +16,34 @@ import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.function.Executable;
 import tenure.errors.LockLostException;
+import tenure.errors.NotAcquiredException;
 import tenure.internal.base.Time;
 import tenure.internal.cluster.IdempotencyKey;
 import tenure.internal.cluster.Request;
 
 class HeldLockTest extends ServerFixture {
     private static final LockOptions EXPIRING = new LockOptions().ttl(Duration.ofSeconds(1)).withoutRenewal();
+
+    @Test
+    void aRefusalDescribesItsHolders() throws Exception {
+        HeldLock lock = client().lock(name, LONG.owner("qa"));
+        Executable claim = () -> client().request("POST", "/v1/locks/" + name, Map.of());
+        NotAcquiredException.Blocker blocker = assertThrows(NotAcquiredException.class, claim).blockers().get(0);
+        assertEquals(lock.fence(), blocker.fence());
+        assertEquals("qa", blocker.owner());
+        assertTrue(blocker.remaining().orElseThrow().toMinutes() > 5);
+    }
+
+    @Test
+    void onlyVerifyAcceptsARevokedGrant() throws Exception {
+        Client client = client();
+        long fence = client.lock(name, LONG).fence();
+        assertTrue(client.verifyUnlessRevoked(name, fence));
+        assertFalse(client.verifyUnlessRevoked(name, fence + 1));
+        client.request("POST", "/v1/locks/" + name + ":revoke", Map.of("fence", fence, "after", "1h", "reason", "a"));
+        assertFalse(client.verifyUnlessRevoked(name, fence));
+        assertTrue(client.verify(name, fence));
+    }
 
     @Test
     void closeClearsTheInterruptOfALoss() throws Exception {

@@ -1,8 +1,11 @@
 package tenure.internal.cluster;
 
+import java.time.Duration;
+import java.util.Optional;
 import tenure.errors.NotAcquiredException;
 import tenure.errors.OwnedException;
 import tenure.errors.TenureException;
+import tenure.internal.base.Json;
 
 /**
  * How an attempt has ended.
@@ -52,11 +55,18 @@ record Outcome(Kind kind, String description, Answer answer) {
         return answer;
     }
 
+    private static NotAcquiredException.Blocker blocker(Json holder) {
+        return new NotAcquiredException.Blocker(
+            holder.text("holder"), holder.number("fence"), holder.text("user"), holder.text("owner"),
+            Optional.of("remaining_ms").filter(holder::has).map(holder::number).map(Duration::ofMillis));
+    }
+
     TenureException refusal() {
         String code = answer.body().text("code");
         return switch (code) {
             case "held", "limited", "wait-timeout", "no-item", "cancelled" ->
-                new NotAcquiredException(code, description);
+                new NotAcquiredException(
+                    code, description, answer.body().objects("holders").stream().map(Outcome::blocker).toList());
             case "owned" -> new OwnedException(description);
             default -> new TenureException(code, description);
         };
