@@ -1,66 +1,16 @@
 # Three servers of a further group. Replace the name of its namespace, which is in capitals.
 # Generated from the chart: see docs/KUBERNETES.md.
 ---
-# A rolling update ignores the disruption budget, and with Parallel also a pod that is down already. So this
-# policy makes the controller of StatefulSets obey the budget. The controller repeats a refused deletion.
-# Do not delete it. After the last such binding is gone, an API server stops reading disruption budgets for policies
-# until its restart: https://github.com/kubernetes/kubernetes/issues/130887
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
+apiVersion: policy/v1
+kind: PodDisruptionBudget
 metadata:
-  name: tenure-rollout-GROUP
-  labels:
-    app.kubernetes.io/component: rollout-policy
-  annotations:
-    helm.sh/resource-policy: keep
-    kustomize.toolkit.fluxcd.io/prune: disabled
+  name: tenure
+  namespace: "GROUP"
 spec:
-  failurePolicy: Fail
-  paramKind: { apiVersion: policy/v1, kind: PodDisruptionBudget }
-  matchConstraints:
-    namespaceSelector:
-      matchLabels:
-        kubernetes.io/metadata.name: "GROUP"
-    objectSelector:
-      matchLabels:
-        app.kubernetes.io/name: tenure
-    resourceRules:
-      - { apiGroups: [""], apiVersions: [v1], operations: [DELETE], resources: [pods] }
-  matchConditions:
-    - name: is-controller
-      expression: request.userInfo.username == 'system:serviceaccount:kube-system:statefulset-controller'
-    # The controller also deletes pods that have failed, to start them again.
-    - name: is-running
-      expression: oldObject.status.phase == 'Running'
-  variables:
-    - name: isReady
-      expression: oldObject.status.?conditions.orValue([]).exists(it, it.type == 'Ready' && it.status == 'True')
-    - name: isScaledAway
-      expression: int(oldObject.metadata.name.split('-')[1]) >= params.status.expectedPods
-    - name: areOthersReady
-      expression: >-
-        variables.isReady ? params.status.disruptionsAllowed > 0 : params.status.currentHealthy >= params.status.desiredHealthy
-  validations:
-    - expression: has(params.status.observedGeneration) && (variables.areOthersReady || variables.isScaledAway)
-      message: another pod of Tenure is not ready, so the update waits until it is
----
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: tenure-rollout-GROUP
-  labels:
-    app.kubernetes.io/component: rollout-policy
-  annotations:
-    helm.sh/resource-policy: keep
-    kustomize.toolkit.fluxcd.io/prune: disabled
-spec:
-  policyName: tenure-rollout-GROUP
-  validationActions: [Deny]
-  paramRef:
-    name: tenure
-    namespace: "GROUP"
-    # Deny would also stop all other users, so the pods could not be deleted after their budget.
-    parameterNotFoundAction: Allow
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: tenure
 ---
 apiVersion: v1
 kind: ConfigMap
@@ -114,8 +64,8 @@ metadata:
   name: members
   namespace: "GROUP"
   labels:
-    app.kubernetes.io/name: tenure
     app.kubernetes.io/component: members
+    app.kubernetes.io/name: tenure
 spec:
   clusterIP: None
   # A server is ready only after it has reached others.
@@ -140,17 +90,6 @@ spec:
     - { name: https, port: 7600 }
     - { name: native, port: 7601 }
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: tenure
-  namespace: "GROUP"
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app.kubernetes.io/name: tenure
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -163,7 +102,6 @@ spec:
   # No server becomes ready alone.
   podManagementPolicy: Parallel
   updateStrategy:
-    # Safe only with the ValidatingAdmissionPolicy.
     type: RollingUpdate
     # Server-side apply removes only what it has set, and OnDelete is refused beside this field.
     rollingUpdate: { partition: 0 }
@@ -176,27 +114,25 @@ spec:
       labels:
         app.kubernetes.io/name: tenure
       annotations:
-        # A change of the servers' files replaces the pods.
-        checksum/config: "0f1d001ded0779180fc80b3e2266de25ec295551ac4d178b02c299789bad2cfd"
+        checksum/config: 0f1d001ded0779180fc80b3e2266de25ec295551ac4d178b02c299789bad2cfd
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 7600
-        runAsGroup: 7600
-        # The group that may write the volume and read the secret.
         fsGroup: 7600
         fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 7600
+        runAsNonRoot: true
+        runAsUser: 7600
         seccompProfile:
           type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: tenure
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/name: tenure
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -207,6 +143,17 @@ spec:
       containers:
         - name: tenure
           image: tenure
+          resources:
+            requests:
+              cpu: 250m
+              memory: 256Mi
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
+            readOnlyRootFilesystem: true
           command: ["tenure"]
           args: ["serve", "--config", "/etc/tenure/config/$(POD).toml"]
           # A server may read a long log before it answers.
@@ -238,16 +185,6 @@ spec:
             preStop:
               exec:
                 command: ["sleep", "5"]
-          resources:
-            requests:
-              cpu: 250m
-              memory: 256Mi
-          terminationMessagePolicy: FallbackToLogsOnError
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - { name: data, mountPath: /var/lib/tenure }
             - { name: config, mountPath: /etc/tenure/config, readOnly: true }

@@ -74,8 +74,8 @@ tests:
       - {series: 'tenure_group_lag_seconds{job="tenure", instance="a", group="perth"}', values: '0+15x80'}
       - {series: 'tenure_certificate_end_seconds{job="tenure", instance="a"}', values: '86400x80'}
       - {series: 'tenure_certificate_end_seconds{job="tenure", instance="b"}', values: '0x80'}
-      - {series: 'tenure_api_key_end_seconds{job="tenure", instance="a"}', values: '2500000x80'}
-      - {series: 'tenure_api_key_end_seconds{job="tenure", instance="b"}', values: '2500000x80'}
+      - {series: 'tenure_api_keys_expiring{job="tenure", instance="a"}', values: '1x80'}
+      - {series: 'tenure_api_keys_expiring{job="tenure", instance="b"}', values: '1x80'}
       - {series: 'tenure_log_sync_duration_seconds_bucket{job="tenure", instance="a", le="0.25"}', values: '0x80'}
       - {series: 'tenure_log_sync_duration_seconds_bucket{job="tenure", instance="a", le="1"}', values: '0+100x80'}
       - {series: 'tenure_log_sync_duration_seconds_bucket{job="tenure", instance="a", le="+Inf"}', values: '0+100x80'}

@@ -22,11 +22,10 @@ import yaml
 
 from containers import PATIENCE_S, Container, Image, Kubernetes, Network, folder, run, until
 from hosts import Host, outcome
+from manual import RESTORE, ROOT, in_manual, manual_steps
 
-MANUAL = Path("docs/INSTALLING.md").read_text() + Path("docs/KUBERNETES.md").read_text()
 [CRONTAB] = re.findall(r"```crontab\n(.*?)```", Path("docs/guides/cron.md").read_text(), re.DOTALL)
 PODS = ["tenure-0", "tenure-1", "tenure-2"]
-ROOT = "--root /etc/tenure/config/tenure-0.toml"
 network = functools.cache(Network)
 
 
@@ -76,11 +75,6 @@ def rendered(*lines: str) -> list[dict]:
 
 def install_line() -> str:
     return manual_steps("Install")[0][2]
-
-
-def in_manual(pattern):
-    [found] = re.findall(pattern, MANUAL, re.MULTILINE)
-    return found
 
 
 def test_packing_again_gives_the_same_bytes():
@@ -290,56 +284,103 @@ def test_chart_is_the_source_of_the_manifests() -> None:
     assert chart["version"] == chart["appVersion"] == run(os.environ["TENURE"], "--version").split()[1]
 
 
-def test_chart_replaces_pods_by_itself_only_with_its_policy() -> None:
-    for values, strategy in (("size=5", "RollingUpdate"), ("rollout.automatic=false", "OnDelete")):
-        objects = {each["kind"]: each.get("spec") for each in rendered(f"{install_line()} --set {values}")}
-        assert objects["StatefulSet"]["updateStrategy"]["type"] == strategy
-        assert ("ValidatingAdmissionPolicyBinding" in objects) == (strategy == "RollingUpdate")
-        assert objects["PodDisruptionBudget"]["maxUnavailable"] == 1
-        assert objects["PodDisruptionBudget"]["selector"] == objects["StatefulSet"]["selector"]
+ALL_OBJECTS = "backup.claim=backups,maintenance=true,monitoring.serviceMonitor=true,networkPolicy.enabled=true,rollout.admissionPolicy=true"
+
+
+def with_values(values: dict, switches: str = ALL_OBJECTS) -> dict[str, dict]:
+    """The chart's objects by `Kind/name`."""
+    options = ["--namespace=shop", "--kube-version=1.30.0", "--values=-", f"--set={switches}"]
+    text = run("helm", "template", "adapters/packaging/chart", *options, input=json.dumps(values))
+    return {f"{each['kind']}/{each['metadata']['name']}": each for each in yaml.safe_load_all(text) if each}
+
+
+def pod_templates(objects: dict[str, dict]) -> list[dict]:
+    """That of the servers is the first."""
+    job = objects["CronJob/tenure-backup"]["spec"]["jobTemplate"]
+    return [each["spec"]["template"] for each in (objects["StatefulSet/tenure"], job, objects["Deployment/tenure-backup-reader"])]
+
+
+def test_chart_always_replaces_pods_and_leaves_its_namespace_only_for_the_policy() -> None:
+    for value in ("automatic=true", "automatic=false", "admissionPolicy=true"):
+        objects = with_values({}, f"rollout.{value}")
+        servers = objects["StatefulSet/tenure"]["spec"]
+        assert servers["updateStrategy"]["type"] == "RollingUpdate"
+        assert any("namespace" not in each["metadata"] for each in objects.values()) == (value == "admissionPolicy=true")
+        assert objects["PodDisruptionBudget/tenure"]["spec"] == {"maxUnavailable": 1, "selector": servers["selector"]}
+
+
+def test_chart_adds_labels_and_annotations_and_keeps_those_that_select() -> None:
+    objects = with_values({
+        "commonLabels": {"team": "7", "app.kubernetes.io/name": "shop"},
+        "commonAnnotations": {"wave": "1"},
+        "podLabels": {"tier": "locks"},
+        "podAnnotations": {"inject": "false"},
+    })
+    for name, each in objects.items():
+        assert each["metadata"]["labels"]["team"] == "7" and each["metadata"]["annotations"]["wave"] == "1", name
+    assert objects["Service/members"]["metadata"]["labels"]["app.kubernetes.io/name"] == "tenure"
+    for pod, name in zip(pod_templates(objects), ("tenure", "tenure-backup", "tenure-backup-reader")):
+        assert pod["metadata"]["labels"] == {"team": "7", "tier": "locks", "app.kubernetes.io/name": name}
+        assert pod["metadata"]["annotations"]["inject"] == "false"
+
+
+def test_chart_gives_the_settings_of_pods_to_all_of_them() -> None:
+    fields = {"priorityClassName": "high", "serviceAccountName": "locks", "tolerations": [{"operator": "Exists"}]}
+    nodes = {"preferredDuringSchedulingIgnoredDuringExecution": []}
+    pods = pod_templates(with_values(fields | {
+        "openshift": True,
+        "podSecurityContext": {"fsGroup": 1000680000},
+        "containerSecurityContext": {"readOnlyRootFilesystem": False},
+        "affinity": {"nodeAffinity": nodes},
+        "imagePullPolicy": "Always",
+    }))
+    for pod in (each["spec"] for each in pods):
+        assert fields.items() <= pod.items() and pod["affinity"]["nodeAffinity"] == nodes
+        assert {"fsGroup": 1000680000, "runAsNonRoot": True}.items() <= pod["securityContext"].items()
+        assert "runAsUser" not in pod["securityContext"]
+        [container] = pod["containers"]
+        assert {"readOnlyRootFilesystem": False, "allowPrivilegeEscalation": False}.items() <= container["securityContext"].items()
+        assert container["imagePullPolicy"] == "Always"
+    assert ["podAntiAffinity" in pod["spec"]["affinity"] for pod in pods] == [True, False, False]
+    one_node = {"podAntiAffinity": {}}
+    assert pod_templates(with_values({"affinity": one_node}))[0]["spec"]["affinity"] == one_node
+
+
+def test_chart_exposes_only_the_service_for_clients() -> None:
+    fields = {"type": "LoadBalancer", "loadBalancerSourceRanges": ["10.0.0.0/8"]}
+    objects = with_values({"service": fields | {"annotations": {"internal": "true"}}})
+    assert fields.items() <= objects["Service/tenure"]["spec"].items()
+    assert objects["Service/tenure"]["metadata"]["annotations"] == {"internal": "true"}
+    assert objects["Service/members"] == with_values({})["Service/members"]
+
+
+def test_chart_that_is_not_enabled_has_no_objects() -> None:
+    assert with_values({"enabled": False}) == {}
+
+
+def test_chart_limits_every_rule_to_the_job_of_its_service_monitor() -> None:
+    general = yaml.safe_load(Path("docs/prometheus/alerts.yml").read_text())
+    assert with_values({}, "monitoring.prometheusRule=true")["PrometheusRule/tenure"]["spec"] == general
+    assert "PrometheusRule/tenure" not in with_values({"monitoring": {"prometheusRule": False}})
+    [group] = with_values({"monitoring": {"alertLabels": {"team": "a"}}})["PrometheusRule/tenure"]["spec"]["groups"]
+    for rule, source in zip(group["rules"], general["groups"][0]["rules"], strict=True):
+        assert rule["labels"] == source["labels"] | {"namespace": "shop", "team": "a"}
+        matchers = re.findall(r"\b(?:up|tenure_\w+)\b(\{[^,}]*)?", rule["expr"])
+        assert set(matchers) == {'{job="tenure/shop"'}, rule
 
 
 def test_chart_refuses_wrong_values() -> None:
-    for value in ("size=4", "replicas=5", "backup.enabled=true"):
+    for value in ("size=4", "replicas=5", "backup.enabled=true", "extraEnv[0].name=POD", "monitoring.alertLabels.cost-centre=a"):
         done = subprocess.run(["helm", "template", "adapters/packaging/chart", "--set", value], capture_output=True, text=True)
         assert done.returncode == 1 and "schema" in done.stderr, done
 
 
-def test_chart_has_the_alerts_and_scrapes_the_pods_that_are_not_ready() -> None:
+def test_chart_scrapes_the_pods_that_are_not_ready() -> None:
     [[_, _, upgrade]] = manual_steps("Monitoring")
     objects = {(each["kind"], each["metadata"]["name"]): each for each in rendered(install_line(), upgrade)}
-    assert objects["PrometheusRule", "tenure"]["spec"] == yaml.safe_load(Path("docs/prometheus/alerts.yml").read_text())
     members = objects["Service", "members"]
     assert objects["ServiceMonitor", "tenure"]["spec"]["selector"]["matchLabels"] == members["metadata"]["labels"]
     assert members["spec"]["publishNotReadyAddresses"]
-
-
-def roll_out(unready, **variables):
-    """Runs the script while these pods are not ready. Returns its result, and the pods that it evicted."""
-    tools = folder()
-    (tools / "kubectl").symlink_to(Path("tests/packaging/kubectl").resolve())
-    (tools / "evicted").touch()
-    for name in unready:
-        (tools / name).write_text("0 2")
-    env = dict(os.environ, PATH=f"{tools}:{os.environ['PATH']}", **variables)
-    done = subprocess.run([results() / "kubernetes-rollout"], env=env, timeout=PATIENCE_S, capture_output=True, text=True)
-    return done, (tools / "evicted").read_text().split()
-
-
-def test_the_rollout_evicts_an_unready_pod_first_and_then_one_at_a_time():
-    done, evicted = roll_out(unready=["tenure-1"])
-    assert (done.returncode, evicted) == (0, ["tenure-1", "tenure-2", "tenure-0"]), done
-
-
-def test_the_rollout_takes_the_namespace_of_another_group() -> None:
-    done, evicted = roll_out(unready=[], NAMESPACE="perth")
-    assert (done.returncode, evicted) == (0, PODS[::-1]), done
-
-
-def test_the_rollout_says_what_to_do_if_several_pods_are_not_ready():
-    done, evicted = roll_out(unready=["tenure-0", "tenure-1"])
-    assert (done.returncode, evicted) == (1, []), done
-    assert "kubectl --namespace tenure delete pod tenure-1 tenure-0\n" in done.stderr
 
 
 def test_container_ends_cleanly_as_pid_1_and_keeps_its_locks():
@@ -363,7 +404,7 @@ def new_cluster():
     """The chart's cluster. Its pods start one by one, each before its name resolves."""
     key = folder() / "token.key"
     run(os.environ["TENURE"], "token-key", key)
-    secret, file = in_manual(r"create secret generic (\S+) --from-file=(\S+)")
+    secret, file = in_manual(r"create secret generic (\S+ --from-file=\S+)").split(" --from-file=")
     made = Kubernetes(image(), network(), rendered(install_line()), {secret: {file: key.read_text()}})
     assert made.set["spec"]["replicas"] == len(PODS)
     for name in PODS:
@@ -490,13 +531,6 @@ def test_pod_without_its_volume_is_refused_until_it_is_replaced():
     pods.pods[PODS[0]].ask(f"tenure release kept --token {token} {ROOT}")
 
 
-def manual_steps(heading):
-    """The commands of each block in a section of the manual."""
-    section = MANUAL.split(f"\n## {heading}\n")[1].split("\n#")[0]
-    blocks = re.findall(r"```console\n(.*?)```", section, re.DOTALL)
-    return [[line.strip() for line in re.split(r"^ *\$ ", block, flags=re.MULTILINE)[1:]] for block in blocks]
-
-
 def with_kubectl(pods, line):
     """A shell for a line of the manual, in which `kubectl -n tenure exec` reaches the pods."""
     cases = "".join(f"{name}) inside=({shlex.join(pod.inside())}) ;; " for name, pod in pods.pods.items())
@@ -528,10 +562,11 @@ def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
     key = pods.pods[PODS[0]].ask(in_manual(r"exec tenure-0 -- (tenure user add ci .*)$"))
     client = in_manual(r"`(TENURE_ENDPOINTS=\S+)`") + f" TENURE_API_KEY={key} tenure"
     _, back_up = manual_steps("Back up")
+    (here / "token.key").write_text(pods.secret("token-key")["token.key"])
     follow(*back_up)
     token = pods.pods[PODS[1]].ask(f"tenure acquire deploy/prod --ttl 10m {ROOT.replace('-0', '-1')}")
 
-    [begin, _], save, [*upload, restore, clean], [end, _, add] = manual_steps("Restore, or recover from one volume")
+    [begin, _], _, save, [*upload, restore, clean], [end, _, add] = manual_steps(RESTORE)
     pods.apply(rendered(install_line(), begin))
     for lost in (PODS[0], PODS[2]):
         del pods.claims[lost]
@@ -561,6 +596,7 @@ def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
     assert pods.pods.pop(PODS[0]).stop(signal.SIGTERM) == 0
     pods.publish()
     pods.pods[PODS[2]].ask(f"{client} release deploy/prod --token {token}")
+    assert "zone-closed" in pods.pods[PODS[2]].execute(f"{client} acquire deploy/prod --try -o json 2>&1 || true")
 
 
 def test_pods_are_backed_up_by_the_cron_job() -> None:
@@ -571,7 +607,7 @@ def test_pods_are_backed_up_by_the_cron_job() -> None:
     secret, file = create_secret.split()[-3::2]
     pods.set_secret(secret, {file: (here / file).read_text()})
     [cron_job] = [each for each in rendered(install_line(), upgrade) if each["kind"] == "CronJob"]
-    job = pods.start_job(cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"])
+    job = pods.start_pod("backup", cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"])
     assert job.wait() == 0, job.log()
     [backup] = pods.claims["backups"].glob("*day.backup")
     run(os.environ["TENURE"], "snapshot", "status", backup)

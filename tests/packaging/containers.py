@@ -44,7 +44,7 @@ def folder() -> Path:
     return made
 
 
-def status(url):
+def status(url: str) -> int | None:
     """The status of a GET, or None without an answer. Like the kubelet, this does not check certificates."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -60,7 +60,7 @@ def status(url):
 class Image:
     """A root directory, made by the instructions of a Containerfile."""
 
-    def __init__(self, recipe, context):
+    def __init__(self, recipe: Path, context: Path) -> None:
         self.root, self.user = folder(), "0:0"
         for line in recipe.read_text().splitlines():
             word, _, rest = line.partition(" ")
@@ -92,7 +92,7 @@ class Image:
 class Network:
     """A bridge, at which each container gets an address that none had before."""
 
-    def __init__(self):
+    def __init__(self) -> None:
         self._numbers = itertools.count(2)
         run("ip", "-batch", "-", input="link add pods up type bridge\naddress add 10.42.0.1/24 dev pods\n")
 
@@ -134,7 +134,7 @@ class Container:
     def pid(self):
         return int(run("pgrep", "-P", self._process.pid))
 
-    def log(self):
+    def log(self) -> str:
         return self._log.read_text()
 
     def status(self, url):
@@ -142,23 +142,31 @@ class Container:
         assert self._process.poll() is None, self.log()
         return status(url)
 
-    def inside(self):
+    def inside(self) -> list[str]:
         """The arguments that run a command in the container, like `kubectl exec`."""
         return ["nsenter", "--target", str(self.pid()), "--mount", "--net", "--root", "--wd", *self._as_user]
 
-    def execute(self, line):
+    def execute(self, line: str) -> str:
         return run(*self.inside(), "sh", "-c", line).strip()
 
-    def runs(self, program):
+    def runs(self, program: str) -> bool:
         """Whether process 1 has started this program."""
         found = subprocess.run(["pgrep", "-P", str(self._process.pid)], capture_output=True, text=True).stdout.strip()
         return bool(found) and subprocess.run(["pgrep", "-P", found, "-x", program], capture_output=True).returncode == 0
 
-    def ask(self, line):
+    def ask(self, line: str) -> str:
         """Runs a line that ends with a command of `tenure`, which may have to wait for an election."""
         return self.execute(f"{line} --patience {PATIENCE_S}s")
 
-    def stop(self, signal):
+    def kill(self) -> None:
+        """Ends the container, also one that is just starting or ending."""
+        while self.exit_code() is None:
+            subprocess.run(["pkill", "-KILL", "--parent", str(self._process.pid)])
+
+    def exit_code(self) -> int | None:
+        return self._process.poll()
+
+    def stop(self, signal: int) -> int:
         os.kill(self.pid(), signal)
         return self.wait()
 
@@ -175,12 +183,14 @@ class Kubernetes:
         self.objects = {}
         self._secret_mounts: list[tuple[str, Path]] = []
         self.apply(manifests)
-        self.pods, self.claims, self._ready = {}, {}, set()
+        self.pods: dict[str, Container] = {}
+        self.claims: dict[str, Path] = {}
+        self.ready: set[str] = set()
         self._hosts = beside._hosts if beside else folder() / "hosts"
         self._hosts.touch()
         self._published = beside._published if beside else {}
 
-    def apply(self, manifests):
+    def apply(self, manifests: list[dict[str, Any]]) -> None:
         """Takes these objects for the pods that start from now on."""
         self.objects |= {(each["kind"], each["metadata"]["name"]): each for each in manifests}
         [self.set] = [each for each in manifests if each["kind"] == "StatefulSet"]
@@ -189,19 +199,10 @@ class Kubernetes:
 
     def start(self, name):
         """Starts a pod at a new address. Its name does not resolve to that before `publish`."""
-        self._ready.discard(name)
-        fields = {"metadata.name": name}
-        args = self._container.get("args", [])
-        for variable in self._container["env"]:
-            value = fields[variable["valueFrom"]["fieldRef"]["fieldPath"]]
-            args = [arg.replace(f"$({variable['name']})", value) for arg in args]
-        mounts = [(self._hosts, "/etc/hosts", "ro")]
-        for mount in self._container["volumeMounts"]:
-            mode = "ro" if mount.get("readOnly") else "rw"
-            mounts.append((self._volume(name, mount["name"]), mount["mountPath"], mode))
-        user = "{runAsUser}:{runAsGroup}:{fsGroup}".format(**self._pod["securityContext"])
-        command = self._container["command"]
-        self.pods[name] = Container(self._image, self._network.attach(), args, mounts, user, command)
+        self.ready.discard(name)
+        [claim] = self.set["spec"]["volumeClaimTemplates"]
+        volume = {"name": claim["metadata"]["name"], "persistentVolumeClaim": {"claimName": name}}
+        self.pods[name] = self.start_pod(name, self._pod | {"volumes": [volume, *self._pod["volumes"]]})
         return self.pods[name]
 
     def secret(self, name: str) -> dict[str, str]:
@@ -218,8 +219,8 @@ class Kubernetes:
                 (mounted / "next").write_text(text)
                 (mounted / "next").rename(mounted / file)
 
-    def start_job(self, pod: dict[str, Any]) -> Container:
-        """Starts the pod of a job. Its claims are in `claims`, by their names."""
+    def start_pod(self, name: str, pod: dict[str, Any]) -> Container:
+        """Starts a pod from its `spec`. Its claims are in `claims`, by their names."""
         [container] = pod["containers"]
         mounts = [(self._hosts, "/etc/hosts", "ro")]
         for mount in container["volumeMounts"]:
@@ -227,15 +228,16 @@ class Kubernetes:
             claim = volume.get("persistentVolumeClaim")
             source = self._claim(claim["claimName"]) if claim else self._projection(volume)
             mounts.append((source, mount["mountPath"], "ro" if mount.get("readOnly") else "rw"))
-        command = ["env", *("{name}={value}".format(**each) for each in container["env"]), *container["command"]]
+        fields = {"metadata.name": name}
+        args = container.get("args", [])
+        variables = []
+        for each in container.get("env", []):
+            value = each["value"] if "value" in each else fields[each["valueFrom"]["fieldRef"]["fieldPath"]]
+            args = [arg.replace(f"$({each['name']})", value) for arg in args]
+            variables.append(f"{each['name']}={value}")
+        command = ["env", *variables, *container["command"]]
         user = "{runAsUser}:{runAsGroup}:{fsGroup}".format(**pod["securityContext"])
-        return Container(self._image, self._network.attach(), [], mounts, user, command)
-
-    def _volume(self, pod, name):
-        if name in (claim["metadata"]["name"] for claim in self.set["spec"]["volumeClaimTemplates"]):
-            return self._claim(pod)
-        [volume] = [each for each in self._pod["volumes"] if each["name"] == name]
-        return self._projection(volume)
+        return Container(self._image, self._network.attach(), args, mounts, user, command)
 
     def _claim(self, name: str) -> Path:
         if name not in self.claims:
@@ -261,7 +263,7 @@ class Kubernetes:
             (made / file).chmod(source.get("defaultMode", 0o644))
         return made
 
-    def publish(self):
+    def publish(self) -> None:
         """Lets the names of the pods resolve, as far as the services do."""
         labels = self.set["spec"]["template"]["metadata"]["labels"]
         lines = []
@@ -271,7 +273,7 @@ class Kubernetes:
             domain = f"{service}.{each['metadata']['namespace']}.svc"
             is_own = each["spec"].get("clusterIP") == "None" and service == self.set["spec"]["serviceName"]
             for name, pod in self.pods.items():
-                if each["spec"].get("publishNotReadyAddresses") or name in self._ready:
+                if each["spec"].get("publishNotReadyAddresses") or name in self.ready:
                     lines.append(f"{pod.address} {name}.{domain}\n" if is_own else f"{pod.address} {domain}\n")
         self._published[self.set["metadata"]["namespace"]] = "".join(lines)
         self._hosts.write_text("".join(self._published.values()))
@@ -284,4 +286,4 @@ class Kubernetes:
     def await_probe(self, name, kind, wanted=200):
         until(f"the {kind} of {name} gets {wanted}", lambda: self._probe(name, kind) == wanted)
         if (kind, wanted) == ("readinessProbe", 200):
-            self._ready.add(name)
+            self.ready.add(name)

@@ -133,7 +133,7 @@ groups:
           summary: "The certificate in tls.crt of {{ $labels.instance }} expires soon, or has expired"
           description: "Write a new one, and its key, into the same folder: the server looks for it every 10 s."
       - alert: TenureApiKeyEnds
-        expr: min by (job) (tenure_api_key_end_seconds > 0) - time() < 30 * 86400
+        expr: max by (job) (tenure_api_keys_expiring) > 0
         labels: {severity: ticket}
         annotations:
           summary: "An API key of {{ $labels.job }} expires soon"
@@ -142,8 +142,8 @@ groups:
         expr: max by (job, group) (tenure_group_lag_seconds) > 60
         labels: {severity: page}
         annotations:
-          summary: "Group {{ $labels.group }} gets no changes of users and zones"
-          description: "Removed API keys still work there. `tenure group ls` names the cause."
+          summary: "The link between home and group {{ $labels.group }} is broken"
+          description: "Forwarded requests fail, and removed API keys may still work there. `tenure group ls` names the cause."
       - alert: TenureWrongProofs
         expr: sum by (job) (increase(tenure_wrong_proofs_total[10m])) > 20
         labels: {severity: ticket}
@@ -244,7 +244,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Zone {{ $labels.zone }} of {{ $labels.job }} grants no new locks"
-          description: "To open it, run `tenure zone NAME state=open`."
+          description: "To open it, run `tenure zone NAME state=open`. The freeze of a restore ends by itself: `tenure doctor` shows when."
       - alert: TenureQuota
         expr: max by (job, zone, quota) (tenure_quota_used_ratio) >= 0.9
         for: 5m

@@ -1,11 +1,16 @@
 # See docs/KUBERNETES.md. A namespace has one release, since the objects have fixed names.
 
+# False renders nothing. A parent chart can use it as its `condition`.
+enabled: true
+
 # The image, with its tag.
 image: tenure
+# Empty for the default of Kubernetes.
+imagePullPolicy: ""
 # Names of secrets for the registry.
 imagePullSecrets: []
 
-# The number of servers: 3, 5, 7 or 9. It is fixed at the installation.
+# The number of servers: 3, 5, 7 or 9, or 1 for a trial. It is fixed at the installation.
 size: 3
 # The volume of each server. Kubernetes refuses a later change of these.
 storage:
@@ -16,10 +21,37 @@ storage:
 resources:
   requests: { cpu: 250m, memory: 256Mi }
 
-# Servers always run on different nodes, and prefer different availability zones. DoNotSchedule requires that.
+# Servers prefer different availability zones. DoNotSchedule requires that.
 zoneSpread: ScheduleAnyway
 nodeSelector: {}
 tolerations: []
+# Servers run on different nodes, unless you set `podAntiAffinity`. The pods of backups get only `nodeAffinity`.
+affinity: {}
+priorityClassName: ""
+# An existing account. The pods need no permission, and get no token.
+serviceAccountName: ""
+
+# Each field replaces the same one in templates/_defaults.tpl, where the user and the groups are 7600.
+podSecurityContext: {}
+containerSecurityContext: {}
+# Sets no user and no group, since OpenShift assigns them.
+openshift: false
+
+# For all objects of the chart. The pods get the labels too.
+commonLabels: {}
+commonAnnotations: {}
+# For the pods of servers and of backups.
+podLabels: {}
+podAnnotations: {}
+# Variables of the servers, such as { name: TENURE_LOG_FORMAT, value: json }.
+extraEnv: []
+
+# The service for clients.
+service:
+  # ClusterIP, NodePort or LoadBalancer. Empty leaves the field unset, which means ClusterIP.
+  type: ""
+  annotations: {}
+  loadBalancerSourceRanges: []
 
 # The secret with the file `token.key`. That of a further group also has `invitation`.
 tokenKeySecret: token-key
@@ -33,9 +65,9 @@ bind: 0.0.0.0
 home: ""
 
 rollout:
-  # Whether a change replaces the pods by itself. That needs a ValidatingAdmissionPolicy, which belongs to no
-  # namespace. Without the permission to create one, set this to false, and run `kubernetes-rollout` after a change.
-  automatic: true
+  # Makes an update wait while another pod is down. It needs the permission to create a ValidatingAdmissionPolicy,
+  # which belongs to no namespace.
+  admissionPolicy: false
 
 backup:
   # The PersistentVolumeClaim for the backups. Empty for no backups.
@@ -48,8 +80,10 @@ backup:
 # Objects for the Prometheus Operator.
 monitoring:
   serviceMonitor: false
-  # The rules cover all releases, so one of them is enough for each Prometheus.
-  prometheusRule: false
+  # The alerts of this release come with the ServiceMonitor, unless this is set.
+  # prometheusRule: false
+  # Further labels of each alert, such as { team: shop }.
+  alertLabels: {}
   # The secret with the files `ca.crt` and `api-key`. The key must have no line end.
   secret: tenure-metrics
   # The labels by which your Prometheus selects the two objects.
@@ -62,6 +96,7 @@ networkPolicy:
   clients: []
 
 # Pods that start only mount their volumes, and run no server. No pod is replaced by itself.
+# A further pod mounts `backup.claim`.
 maintenance: false
 # The cluster was restored from a backup on `tenure-0`, and the other servers have joined it.
 restored: false

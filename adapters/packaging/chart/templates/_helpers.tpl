@@ -11,7 +11,43 @@ app.kubernetes.io/name: tenure
 tenure-{{ .ordinal }}.members.{{ .namespace }}.svc
 {{- end }}
 
-{{- define "tenure.podSecurity" -}}
+{{- /* Takes a list of maps. A field of a later one replaces that field as a whole, also by false or {}. */}}
+{{- define "tenure.overlay" -}}
+{{- $result := dict }}
+{{- range . }}
+{{- range $key, $value := . }}
+{{- $_ := set $result $key $value }}
+{{- end }}
+{{- end }}
+{{- toYaml $result }}
+{{- end }}
+
+{{- /* The metadata of an object. Takes `root`, `name`, and optionally `labels`, `annotations` and `isClusterWide`. */}}
+{{- define "tenure.metadata" -}}
+name: {{ .name }}
+{{- if not .isClusterWide }}
+namespace: {{ quote .root.Release.Namespace }}
+{{- end }}
+{{- if or .root.Values.commonLabels .labels }}
+labels:
+  {{- include "tenure.overlay" (list .root.Values.commonLabels .labels) | nindent 2 }}
+{{- end }}
+{{- if or .root.Values.commonAnnotations .annotations }}
+annotations:
+  {{- include "tenure.overlay" (list .root.Values.commonAnnotations .annotations) | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{- /* The metadata of a pod. Takes `root`, the `name` that selects it, and optionally its own `annotations`. */}}
+{{- define "tenure.podMetadata" -}}
+{{- $values := .root.Values -}}
+labels:
+  {{- include "tenure.overlay" (list $values.commonLabels $values.podLabels (dict "app.kubernetes.io/name" .name)) | nindent 2 }}
+annotations:
+  {{- include "tenure.overlay" (list $values.podAnnotations .annotations) | nindent 2 }}
+{{- end }}
+
+{{- define "tenure.podSettings" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 {{- with .Values.imagePullSecrets }}
@@ -21,27 +57,35 @@ imagePullSecrets:
   {{- end }}
 {{- end }}
 securityContext:
-  runAsNonRoot: true
-  runAsUser: 7600
-  runAsGroup: 7600
-  # The group that may write the volume and read the secret.
-  fsGroup: 7600
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile:
-    type: RuntimeDefault
-{{- with .Values.nodeSelector }}
-nodeSelector: {{ toJson . }}
+  {{- include "tenure.overlay" (list (include "tenure.podSecurity" . | fromYaml) .Values.podSecurityContext) | nindent 2 }}
+{{- range $field := list "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
+{{- with get $.Values $field }}
+{{ $field }}: {{ toJson . }}
 {{- end }}
-{{- with .Values.tolerations }}
-tolerations: {{ toJson . }}
 {{- end }}
 {{- end }}
 
-{{- define "tenure.containerSecurity" -}}
+{{- define "tenure.backupPodSettings" -}}
+{{ include "tenure.podSettings" . }}
+{{- with (.Values.affinity).nodeAffinity }}
+affinity:
+  nodeAffinity: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "tenure.containerSettings" -}}
+image: {{ .Values.image }}
+{{- with .Values.imagePullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+resources:
+  {{- toYaml .Values.resources | nindent 2 }}
 terminationMessagePolicy: FallbackToLogsOnError
 securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities:
-    drop: [ALL]
+  {{- include "tenure.overlay" (list (include "tenure.containerSecurity" . | fromYaml) .Values.containerSecurityContext) | nindent 2 }}
+{{- end }}
+
+{{- /* Process 1 ignores SIGTERM unless it has a handler. */}}
+{{- define "tenure.idleCommand" -}}
+["sh", "-c", "trap exit TERM; sleep infinity & wait"]
 {{- end }}

@@ -1,4 +1,7 @@
-{{- if .Values.rollout.automatic -}}
+{{- if and (include "tenure.isEnabled" .) .Values.rollout.admissionPolicy }}
+{{- $labels := dict "app.kubernetes.io/component" "rollout-policy" }}
+{{- $keep := dict "helm.sh/resource-policy" "keep" "kustomize.toolkit.fluxcd.io/prune" "disabled" }}
+{{- $metadata := dict "root" . "name" (print "tenure-rollout-" .Release.Namespace) "isClusterWide" true "labels" $labels "annotations" $keep -}}
 # A rolling update ignores the disruption budget, and with Parallel also a pod that is down already. So this
 # policy makes the controller of StatefulSets obey the budget. The controller repeats a refused deletion.
 # Do not delete it. After the last such binding is gone, an API server stops reading disruption budgets for policies
@@ -6,12 +9,7 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
-  name: tenure-rollout-{{ .Release.Namespace }}
-  labels:
-    app.kubernetes.io/component: rollout-policy
-  annotations:
-    helm.sh/resource-policy: keep
-    kustomize.toolkit.fluxcd.io/prune: disabled
+  {{- include "tenure.metadata" $metadata | nindent 2 }}
 spec:
   failurePolicy: Fail
   paramKind: { apiVersion: policy/v1, kind: PodDisruptionBudget }
@@ -45,12 +43,7 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
-  name: tenure-rollout-{{ .Release.Namespace }}
-  labels:
-    app.kubernetes.io/component: rollout-policy
-  annotations:
-    helm.sh/resource-policy: keep
-    kustomize.toolkit.fluxcd.io/prune: disabled
+  {{- include "tenure.metadata" $metadata | nindent 2 }}
 spec:
   policyName: tenure-rollout-{{ .Release.Namespace }}
   validationActions: [Deny]

@@ -1,9 +1,8 @@
-{{- if .Values.backup.claim -}}
+{{- if and (include "tenure.isEnabled" .) .Values.backup.claim -}}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
-  name: tenure-backup
-  namespace: {{ quote .Release.Namespace }}
+  {{- include "tenure.metadata" (dict "root" . "name" "tenure-backup") | nindent 2 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
   concurrencyPolicy: Forbid
@@ -13,22 +12,18 @@ spec:
       activeDeadlineSeconds: 3600
       template:
         metadata:
-          labels:
-            app.kubernetes.io/name: tenure-backup
+          {{- include "tenure.podMetadata" (dict "root" . "name" "tenure-backup") | nindent 10 }}
         spec:
           restartPolicy: Never
-          {{- include "tenure.podSecurity" . | nindent 10 }}
+          {{- include "tenure.backupPodSettings" . | nindent 10 }}
           containers:
             - name: backup
-              image: {{ .Values.image }}
               command: ["sh", "-c", "exec tenure snapshot save /backups/`date +%A`.backup"]
               env:
                 - { name: TENURE_ENDPOINTS, value: "tenure.{{ .Release.Namespace }}.svc:7601" }
                 - { name: TENURE_API_KEY, value: "@/etc/tenure/key/api-key" }
               # The check of a backup needs as much memory as a server.
-              resources:
-                {{- toYaml .Values.resources | nindent 16 }}
-              {{- include "tenure.containerSecurity" . | nindent 14 }}
+              {{- include "tenure.containerSettings" . | nindent 14 }}
               volumeMounts:
                 - { name: backups, mountPath: /backups }
                 - { name: key, mountPath: /etc/tenure/key, readOnly: true }

@@ -1,3 +1,4 @@
+{{- if include "tenure.isEnabled" . -}}
 {{- $namespace := .Release.Namespace }}
 {{- $service := printf "tenure.%s" $namespace }}
 {{- $names := list "tenure" $service (printf "%s.svc" $service) (printf "%s.svc.%s" $service .Values.clusterDomain) }}
@@ -6,8 +7,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "tenure.configName" . }}
-  namespace: {{ quote $namespace }}
+  {{- include "tenure.metadata" (dict "root" . "name" (include "tenure.configName" .)) | nindent 2 }}
 # Each pod has its own file, since a pod that has lost its volume returns under a new id.
 # `bind` lets a server listen before its own name resolves. In a cluster with only IPv6, write "::".
 data:
@@ -44,3 +44,4 @@ data:
     {{- end }}
     {{- end }}
   {{- end }}
+{{- end }}

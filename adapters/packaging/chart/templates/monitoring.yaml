@@ -1,11 +1,11 @@
+{{- if include "tenure.isEnabled" . -}}
+{{- $job := print "tenure/" .Release.Namespace }}
 {{- if .Values.monitoring.serviceMonitor }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: tenure
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ toJson .Values.monitoring.labels }}
+  {{- include "tenure.metadata" (dict "root" . "name" "tenure" "labels" .Values.monitoring.labels) | nindent 2 }}
 spec:
   selector:
     matchLabels:
@@ -23,17 +23,30 @@ spec:
         credentials: { name: {{ quote .Values.monitoring.secret }}, key: api-key }
       # The rules compare the servers of a job, and follow each server through its restarts.
       relabelings:
-        - { targetLabel: job, replacement: "tenure/{{ .Release.Namespace }}" }
+        - { targetLabel: job, replacement: {{ quote $job }} }
         - { targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name] }
 {{- end }}
-{{- if .Values.monitoring.prometheusRule }}
+{{- if include "tenure.hasRules" . }}
+{{- $rules := .Files.Get "alerts.yml" | fromYaml }}
+{{- $matcher := printf "job=%q" $job }}
+{{- range $rules.groups }}
+{{- range .rules }}
+  {{- /* Only the ServiceMonitor tells which job is this release's. Without it, the rules cover all jobs. */}}
+  {{- if $.Values.monitoring.serviceMonitor }}
+    {{- $expr := regexReplaceAll `\btenure_\w+` .expr (printf "${0}{%s}" $matcher) }}
+    {{- $_ := set . "expr" ($expr | replace "}{" "," | replace `job=~"tenure.*"` $matcher) }}
+    {{- /* An aggregation drops the labels of the targets, and targets that have vanished have none. */}}
+    {{- $_ := set .labels "namespace" $.Release.Namespace }}
+  {{- end }}
+  {{- $_ := set . "labels" (include "tenure.overlay" (list .labels $.Values.monitoring.alertLabels) | fromYaml) }}
+{{- end }}
+{{- end }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: tenure
-  namespace: {{ quote .Release.Namespace }}
-  labels: {{ toJson .Values.monitoring.labels }}
+  {{- include "tenure.metadata" (dict "root" . "name" "tenure" "labels" .Values.monitoring.labels) | nindent 2 }}
 spec:
-  {{- .Files.Get "alerts.yml" | nindent 2 }}
+  {{- toYaml $rules | nindent 2 }}
+{{- end }}
 {{- end }}

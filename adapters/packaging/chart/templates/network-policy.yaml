@@ -1,9 +1,8 @@
-{{- if .Values.networkPolicy.enabled -}}
+{{- if and (include "tenure.isEnabled" .) .Values.networkPolicy.enabled -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: tenure
-  namespace: {{ quote .Release.Namespace }}
+  {{- include "tenure.metadata" (dict "root" . "name" "tenure") | nindent 2 }}
 spec:
   podSelector:
     matchLabels:

@@ -1,19 +1,12 @@
+{{- if include "tenure.isEnabled" . -}}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "tenure.configName" .) }}
 {{- if and $installed (ne (len $installed.data) (int .Values.size)) }}
 {{- fail (printf "this cluster has %d servers, and `size` adds and removes no member: set size=%[1]d, or restore a backup into a new installation" (len $installed.data)) }}
-{{- end }}
-{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace "tenure" }}
-{{- $isRolling := and .Values.rollout.automatic (not .Values.maintenance) }}
-{{- if and $set $isRolling (lt (int $set.status.readyReplicas) (int .Values.size)) }}
-{{- if not (lookup "admissionregistration.k8s.io/v1" "ValidatingAdmissionPolicyBinding" "" (print "tenure-rollout-" .Release.Namespace)) }}
-{{- fail "a pod is not ready, and Helm would begin the update before it creates the policy that protects the majority: wait until all pods are ready, or set rollout.automatic=false" }}
-{{- end }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: tenure
-  namespace: {{ quote .Release.Namespace }}
+  {{- include "tenure.metadata" (dict "root" . "name" "tenure") | nindent 2 }}
 spec:
   serviceName: members
   # The number of servers in the ConfigMap. Scaling adds and removes no member.
@@ -21,13 +14,12 @@ spec:
   # No server becomes ready alone.
   podManagementPolicy: Parallel
   updateStrategy:
-    {{- if $isRolling }}
-    # Safe only with the ValidatingAdmissionPolicy.
+    {{- if .Values.maintenance }}
+    type: OnDelete
+    {{- else }}
     type: RollingUpdate
     # Server-side apply removes only what it has set, and OnDelete is refused beside this field.
     rollingUpdate: { partition: 0 }
-    {{- else }}
-    type: OnDelete
     {{- end }}
   minReadySeconds: 5
   selector:
@@ -35,20 +27,13 @@ spec:
       {{- include "tenure.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "tenure.selector" . | nindent 8 }}
-      annotations:
-        # A change of the servers' files replaces the pods.
-        checksum/config: {{ include (print .Template.BasePath "/config.yaml") . | sha256sum | quote }}
+      {{- /* A change of the servers' files replaces the pods. */}}
+      {{- $checksum := dict "checksum/config" (include (print .Template.BasePath "/config.yaml") . | sha256sum) }}
+      {{- include "tenure.podMetadata" (dict "root" . "name" "tenure" "annotations" $checksum) | nindent 6 }}
     spec:
-      {{- include "tenure.podSecurity" . | nindent 6 }}
+      {{- include "tenure.podSettings" . | nindent 6 }}
       affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  {{- include "tenure.selector" . | nindent 18 }}
+        {{- include "tenure.overlay" (list (include "tenure.affinity" . | fromYaml) .Values.affinity) | nindent 8 }}
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -58,12 +43,16 @@ spec:
               {{- include "tenure.selector" . | nindent 14 }}
       containers:
         - name: tenure
-          image: {{ .Values.image }}
+          {{- include "tenure.containerSettings" . | nindent 10 }}
           {{- if .Values.maintenance }}
-          # Process 1 ignores SIGTERM unless it has a handler.
-          command: ["sh", "-c", "trap exit TERM; sleep infinity & wait"]
+          command: {{ include "tenure.idleCommand" . }}
+          {{- else }}
+          {{- if and (eq (int .Values.size) 1) (not .Values.home) (not .Values.restored) }}
+          # A single server needs --bootstrap at its first start, and refuses it later.
+          command: ["sh", "-c", '[ -e /var/lib/tenure/data/superblock ] || set -- "$@" --bootstrap; exec tenure "$@"', "sh"]
           {{- else }}
           command: ["tenure"]
+          {{- end }}
           args: ["serve", "--config", "/etc/tenure/config/$(POD).toml"]
           # A server may read a long log before it answers.
           startupProbe:
@@ -85,6 +74,9 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
+            {{- with .Values.extraEnv }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           ports:
             - { name: https, containerPort: 7600 }
             - { name: native, containerPort: 7601 }
@@ -95,9 +87,6 @@ spec:
             preStop:
               exec:
                 command: ["sleep", "5"]
-          resources:
-            {{- toYaml .Values.resources | nindent 12 }}
-          {{- include "tenure.containerSecurity" . | nindent 10 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/tenure }
             - { name: config, mountPath: /etc/tenure/config, readOnly: true }
@@ -126,3 +115,4 @@ spec:
         resources:
           requests:
             storage: {{ .Values.storage.size }}
+{{- end }}
