@@ -6,10 +6,14 @@
 //! | `link` | all | finds a server of another group that answers |
 //! | `sync` | home | sends the configuration to the groups, and learns their servers |
 //! | `follower` | other groups | asks home for missing changes |
+//! | `heartbeats` | other groups | tell home which servers run, and where |
+//! | `stopped` | home | refuses to give up a group that runs |
 //! | `supersession` | all groups | finds out that this group was replaced or forgotten |
 //! | `mover` | home, the source | begins, offers, ends and cancels a move |
 //! | `founder` | a new server | copies the zones of a move |
+//! | `restore_choice` | a server that restores a backup | chooses the kind of restore |
 //! | `restorer` | a server that restores a backup | asks the other groups |
+//! | `zone_removal` | home | asks all groups whether a zone is empty |
 //! | `responder` | all groups | answers all of these |
 //!
 //! The procedures are `async` functions, so that they read in the order of their steps. They are as pure as
@@ -31,25 +35,33 @@ use core::time::Duration;
 
 mod follower;
 mod founder;
+mod heartbeats;
 mod lag;
 mod link;
 mod mover;
 mod own_node;
 mod responder;
+mod restore_choice;
 mod restorer;
+mod stopped;
 mod supersession;
 mod sync;
 mod tasks;
+#[cfg(test)]
+mod tests;
+mod zone_removal;
 
 pub use founder::{FounderDisk, FounderOutcome, FounderStart, wait_for_zones};
 pub use lag::GroupLag;
 pub use mover::{cancel_move, check_founders};
 pub use own_node::try_change;
 pub use responder::answer;
-pub use restorer::{check_restored_home, register_restored_group, require_stopped, restore_home};
+pub use restore_choice::{RestoreAttempt, RestoreRefusal};
+pub use stopped::{StoppedGroup, require_stopped};
 pub use supersession::{Superseded, check_standing};
 pub use sync::{CopyAudience, copy_to_groups};
 pub use tasks::{first_success, timeout};
+pub use zone_removal::plan_zone_removal;
 
 /// Why a request to a group has failed. The text is for operators.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -88,6 +100,7 @@ impl ServerPort {
 #[derive(Debug, Default)]
 pub struct GroupState {
     contacts: link::Contacts,
+    heartbeats: heartbeats::Heartbeats,
     progress: BTreeMap<ServerGroupId, lag::CopyProgress>,
     offer: mover::OwnOffer,
 }
@@ -135,6 +148,11 @@ pub trait OwnNode: Network {
 
     /// Sends the node a request of the server itself.
     fn ask(&self, request: ClientRequest) -> impl Future<Output = Reply>;
+
+    /// An answer to a founder has further chunks until it is this large. The simulator shrinks it.
+    fn chunk_bytes_per_answer(&self) -> usize {
+        4 << 20
+    }
 }
 
 /// Does all that a running server does for the groups. It ends only if the server must stop for good.
@@ -155,6 +173,6 @@ async fn run_links(node: &impl OwnNode) -> Superseded {
     let at_home = async { Some(tasks::race(sync::run(node), mover::run_at_home(node)).await) };
     match tasks::race(left_home, at_home).await {
         Some(superseded) => superseded,
-        None => follower::run(node).await,
+        None => tasks::race(follower::run(node), heartbeats::send(node)).await,
     }
 }

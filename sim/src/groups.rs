@@ -6,6 +6,7 @@
 
 mod checks;
 mod clients;
+mod firewall;
 mod founder;
 mod host;
 mod late_reports;
@@ -58,6 +59,8 @@ struct GroupWorld {
     upgrade_at: Nanos,
     /// How far the date has jumped ahead.
     date_offset: Nanos,
+    /// The `--freeze` of all restores.
+    restore_freeze: std::time::Duration,
     /// The address of a server is its index.
     servers: Vec<Server>,
     members: BTreeMap<(ClusterId, NodeId), usize>,
@@ -66,6 +69,7 @@ struct GroupWorld {
     /// The tasks that wait for a change of `last_move`.
     move_watchers: BTreeSet<usize>,
     limits: NodeLimits,
+    chunk_bytes_per_answer: usize,
     /// Until then, messages are lost and late at random.
     faults_end: Nanos,
     loss_ppm: u64,
@@ -82,11 +86,12 @@ struct GroupWorld {
 impl GroupWorld {
     fn new(seed: u64, trace: Trace) -> Self {
         let mut rand = Rand::stream(seed, "groups");
+        let has_small_answers = rand.chance(300_000);
         let machine = machine::Limits {
             expiry_batch: rand.log_uniform(1, 64) as usize,
             snapshot_bytes: rand.log_uniform(4 << 10, 1 << 20),
             snapshot_entry_bytes_min: 0,
-            snapshot_chunk_bytes: 4 << 10,
+            snapshot_chunk_bytes: if has_small_answers { 1 << 10 } else { 4 << 10 },
             ..machine::Limits::default()
         };
         Self {
@@ -101,6 +106,7 @@ impl GroupWorld {
                 false => 0,
             },
             date_offset: 0,
+            restore_freeze: std::time::Duration::ZERO,
             servers: Vec::new(),
             members: BTreeMap::new(),
             home: ClusterId([1; 16]),
@@ -109,6 +115,10 @@ impl GroupWorld {
             limits: NodeLimits {
                 machine,
                 ..NodeLimits::default()
+            },
+            chunk_bytes_per_answer: match has_small_answers {
+                true => rand.range(1, 4 << 10) as usize,
+                false => usize::MAX,
             },
             faults_end: FAULTS_END,
             loss_ppm: rand.log_uniform(100, 20_000),
@@ -165,9 +175,12 @@ async fn run_until_settled(sim: Simulation, has_environments: bool) {
     operator::create_zones(&sim).await;
     ZONES.iter().for_each(|it| clients::spawn_all(&sim, *it));
     if has_environments {
+        sim.spawn(clients::recreate_zone(sim.clone()));
         ZONES
             .iter()
             .for_each(|it| clients::share_environments(&sim, *it));
+    } else if sim.chance(300_000) {
+        clients::outlive_restores(&sim);
     }
     sim.spawn_awaited(operator::add_groups(sim.clone()));
     sim.spawn(operator::change_zones(sim.clone()));
@@ -196,5 +209,8 @@ async fn run_until_settled(sim: Simulation, has_environments: bool) {
         sim.sleep(100 * MS).await;
     }
     sim.world().check_final_items();
+    if sim.now() + 35 * SECOND < RUN_END && sim.chance(200_000) {
+        return firewall::block_calls_to_one_group(&sim).await;
+    }
     old_servers::bring_back_one_group(&sim).await;
 }

@@ -31,6 +31,7 @@ mod restores;
 mod slow_clients;
 mod trust;
 mod upgrades;
+mod zone_removal;
 
 use machines::Machines;
 
@@ -507,31 +508,25 @@ fn a_group_gets_changes_while_its_first_servers_are_silent() {
 }
 
 #[test]
-fn home_learns_the_servers_of_a_group_from_one_address() {
-    let groups = Groups::start(&[], 1);
-    let warning = groups
-        .operate(HOME, &format!("group set perth http={}", groups.http(9)))
-        .1;
-    assert!(
-        warning.contains("group perth lacks this change"),
-        "{warning}"
-    );
-    assert!(
-        groups
-            .operate(HOME, "config set rights=warn")
-            .1
-            .contains("group perth lacks")
-    );
-    assert_eq!(
-        groups
-            .operate(HOME, &format!("group set perth http={}", groups.http(1)))
-            .1,
-        ""
-    );
-    assert_eq!(
-        groups.send(1, "GET /v1/config", &[]).json()["rights"],
-        "warn"
-    );
+fn home_learns_the_address_of_a_group_from_an_operator_or_from_its_calls() {
+    let mut groups = Groups::start(&[], 1);
+    groups.servers[1].kill();
+    let wrong = groups.http(9).to_string();
+    for change in [
+        &format!("group set perth http={wrong}"),
+        "config set rights=warn",
+    ] {
+        let warning = groups.operate(HOME, change).1;
+        assert!(warning.contains("perth lacks this change"), "{warning}");
+    }
+    assert!(groups.operate(HOME, "group ls").0.contains(&wrong));
+    groups.restart(1);
+    wait_until("home forwards to perth", || {
+        groups.send(HOME, "GET /v1/zones/shop/locks", &[]).status == 200
+    });
+    wait_until("perth has the change", || {
+        groups.send(1, "GET /v1/config", &[]).json()["rights"] == "warn"
+    });
 }
 
 #[test]

@@ -143,12 +143,7 @@ impl GapFiller {
         lost: &mut Vec<(ZoneId, LogSpan)>,
     ) -> Result<Option<CopyOutcome>, Unavailable> {
         let config = self.config.current();
-        let (zones, directory) = (config.shared().zones().keys(), config.shared().directory());
-        let zones = zones
-            .copied()
-            .filter(|zone| directory.serves(*zone))
-            .collect();
-        let missing = self.history.missing_spans(zones).await?;
+        let missing = self.gaps_to_fill(config.shared()).await?;
         lost.retain(|gap| missing.contains(gap));
         self.report_gaps(missing.len() - lost.len(), lost.len());
         let (mut best, mut unfilled_zones) = (None, BTreeSet::new());
@@ -169,6 +164,27 @@ impl GapFiller {
         }
         self.report_gaps(missing.len() - lost.len(), lost.len());
         Ok(best)
+    }
+
+    /// The gaps in the zones that this group serves, and in its own changes of the configuration. Those are
+    /// in the zone `default`, whichever group has that.
+    async fn gaps_to_fill(
+        &self,
+        shared: &SharedConfig,
+    ) -> Result<Vec<(ZoneId, LogSpan)>, Unavailable> {
+        let directory = shared.directory();
+        let is_kept = |zone: &ZoneId| *zone == ZoneId::default() || directory.serves(*zone);
+        let zones = shared.zones().keys().copied().filter(is_kept).collect();
+        let mut missing = self.history.missing_spans(zones).await?;
+        if let Some(&(_, founded)) = directory.origins().last() {
+            missing.retain_mut(|(zone, gap)| {
+                if !directory.serves(*zone) {
+                    gap.after.slot = gap.after.slot.max(founded);
+                }
+                gap.after.slot < gap.through.slot
+            });
+        }
+        Ok(missing)
     }
 
     async fn copy_gap(
@@ -202,7 +218,8 @@ impl GapFiller {
         (zone, wanted): (ZoneId, LogSpan),
     ) -> Option<Option<Extract>> {
         let mut answer = match server {
-            HistoryServer::Member { http } => {
+            // For a zone of another group, the member would forward this request.
+            HistoryServer::Member { http } if shared.directory().serves(zone) => {
                 let name = shared.zones().get(&zone).map_or("", |zone| &zone.name);
                 let path = tenure_http::extract_path(name, wanted);
                 let request = HttpRequest::get(&path);
@@ -213,7 +230,7 @@ impl GapFiller {
                 .await?
                 .ok()?
             }
-            HistoryServer::Source { http, .. } => {
+            HistoryServer::Member { http } | HistoryServer::Source { http, .. } => {
                 let message = GroupMessage::History(zone, wanted);
                 let request = GroupRequest::new(shared.home_cluster(), message);
                 self.groups

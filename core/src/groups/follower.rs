@@ -1,6 +1,6 @@
 //! Each server of another group asks home whether its group lacks a change, or must stop.
 
-use super::lag::{record_answer_of_home, record_attempt, record_progress};
+use super::lag::{record_attempt, record_progress};
 use super::link::Link;
 use super::own_node::{is_leader, read_config, try_change, wait_for_change};
 use super::supersession::{check_standing, inquire};
@@ -10,7 +10,6 @@ use super::{GroupError, OwnNode, Superseded};
 use crate::base::ids::{ChangeId, ServerGroupId};
 use crate::base::time::HostTime;
 use crate::config::{ConfigAt, GroupStatus, HOME_NAME, SharedConfig};
-use alloc::string::ToString as _;
 
 pub(super) async fn run(node: &impl OwnNode) -> Superseded {
     race(follow_home(node), record_copies(node)).await
@@ -34,9 +33,8 @@ async fn follow_home(node: &impl OwnNode) -> Superseded {
                 Err(superseded) => return superseded,
             },
         };
-        record_answer_of_home(node, own, asked, result.is_ok());
-        let error = result.err().map(|it| it.to_string());
-        record_attempt(node, own, shared.directory().name_of(own), error);
+        let name = shared.directory().name_of(own);
+        record_attempt(node, own, name, asked, result.err());
         node.sleep(CHECK_INTERVAL).await;
     }
 }

@@ -1,6 +1,6 @@
 //! A new server waits for the zones of its group, and copies them (`config/groups/founder.rs`).
 
-use super::link::{Link, http_addresses, invalid_answer, probe_ports};
+use super::link::{Link, http_addresses, invalid_answer, probe_ports, without_repeats};
 use super::{GroupError, Network, ServerPort};
 use crate::base::ids::{NodeId, ServerGroupId, SnapshotId};
 use crate::base::time::HostTime;
@@ -323,10 +323,4 @@ impl<'a, N: Network, D: FounderDisk> Receiver<'a, N, D> {
             }
         }
     }
-}
-
-fn without_repeats(mut addresses: Vec<String>) -> Vec<String> {
-    let mut seen = alloc::collections::BTreeSet::new();
-    addresses.retain(|it| seen.insert(it.clone()));
-    addresses
 }

@@ -1,14 +1,14 @@
 //! How long each group has lacked a change of home, as far as this server knows.
 //!
 //! A server of home knows this of all groups, and any other server of its own group. A group whose status
-//! is unknown counts as lagging, and so does one that cannot reach home. The time begins anew when the
-//! server restarts.
+//! is unknown counts as lagging, and so does one whose link with home is broken. The time begins anew when
+//! the server restarts.
 
 use super::{GroupState, Network};
 use crate::base::ids::{ChangeId, ServerGroupId};
 use crate::base::time::HostTime;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use core::time::Duration;
 
 /// A working link needs less time than this to bring a change, and to tell all servers of home so.
@@ -21,7 +21,7 @@ pub(super) struct CopyProgress {
     copied: ChangeId,
     /// The oldest change that the group is known to lack, and since when.
     missing: Option<(ChangeId, HostTime)>,
-    /// Since when a server of the group itself cannot ask home for its newest change.
+    /// Since when the calls of this server to the other end fail.
     cut_off_since: Option<HostTime>,
     error: Option<String>,
     is_reported: bool,
@@ -30,7 +30,7 @@ pub(super) struct CopyProgress {
 /// How far a group is behind home.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct GroupLag {
-    /// The age of the oldest change that it lacks. Zero if it has all.
+    /// The age of the oldest change that it lacks, or of the failure of the link. Otherwise zero.
     pub age: Duration,
     /// Why the last attempt to reach the other end has failed, if it has.
     pub error: Option<String>,
@@ -88,29 +88,20 @@ pub(super) fn record_progress(
     })
 }
 
-/// Notes whether home has answered a server of the group `own`, which has asked at `asked`.
-pub(super) fn record_answer_of_home(
-    network: &impl Network,
-    own: ServerGroupId,
-    asked: HostTime,
-    has_answered: bool,
-) {
-    network.with_state(|state| {
-        let since = &mut state.progress.entry(own).or_default().cut_off_since;
-        *since = (!has_answered).then(|| since.unwrap_or(asked));
-    });
-}
-
-/// Notes how an attempt to reach the other end has ended, and reports an excessive lag once.
+/// Notes the end of an attempt to reach the other end, which began at `asked`. Reports a broken link once.
 pub(super) fn record_attempt(
     network: &impl Network,
     id: ServerGroupId,
     name: &str,
-    error: Option<String>,
+    asked: HostTime,
+    error: Option<impl ToString>,
 ) {
     let now = network.now();
     let news = network.with_state(|state| {
-        state.progress.get_mut(&id)?.error = error;
+        let progress = state.progress.entry(id).or_default();
+        let since = progress.cut_off_since.unwrap_or(asked);
+        progress.cut_off_since = error.is_some().then_some(since);
+        progress.error = error.map(|it| it.to_string());
         let lag = state.lag_of(id, now).filter(GroupLag::is_excessive)?;
         let reason = lag.error?;
         let is_reported = &mut state.progress.get_mut(&id)?.is_reported;
@@ -118,7 +109,7 @@ pub(super) fn record_attempt(
     });
     if let Some(reason) = news {
         network.report(format!(
-            "group {name} gets no changes of users and zones ({reason})"
+            "the link between home and group {name} is broken ({reason})"
         ));
     }
 }

@@ -77,6 +77,12 @@ pub(super) fn http_addresses(servers: &[Member]) -> Vec<String> {
     servers.iter().map(|it| it.http.clone()).collect()
 }
 
+pub(super) fn without_repeats(mut addresses: Vec<String>) -> Vec<String> {
+    let mut seen = alloc::collections::BTreeSet::new();
+    addresses.retain(|it| seen.insert(it.clone()));
+    addresses
+}
+
 impl<'a, N: Network> Link<'a, N> {
     /// A link that stays with the server that has answered last.
     pub(super) const fn new(network: &'a N, home: ClusterId, addresses: Vec<String>) -> Self {

@@ -29,8 +29,6 @@ const OFFER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 const TARGET_DELAY: Duration = Duration::from_millis(250);
 /// How long the client of a cancellation waits for the source.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(8);
-/// An answer has further chunks until it is this large.
-const CHUNKS_BYTES: usize = 4 << 20;
 
 /// What this server of the source offers. The server that a founder asks makes the offer, so the founders
 /// can reach it.
@@ -55,11 +53,16 @@ impl OwnOffer {
     }
 
     /// The next chunks of the offer `id`, if this server has it.
-    pub(super) fn chunks(&self, id: SnapshotId, first: usize) -> Option<(Vec<Bytes>, bool)> {
+    pub(super) fn chunks(
+        &self,
+        id: SnapshotId,
+        first: usize,
+        bytes_wanted: usize,
+    ) -> Option<(Vec<Bytes>, bool)> {
         let (_, all) = self.extract.as_ref().filter(|(own, _)| *own == id)?;
         let mut bytes = 0;
         let has_room = |chunk: &&Bytes| {
-            let is_within = bytes < CHUNKS_BYTES;
+            let is_within = bytes < bytes_wanted;
             bytes += chunk.len();
             is_within
         };
@@ -249,7 +252,7 @@ async fn fetch_move_end(
     shared.move_end_in(&status)
 }
 
-/// At home: aborts the move `id`. Returns how it has ended, since it may have done so before.
+/// At home or the source: aborts the move `id`. Returns how it has ended, since it may have done so before.
 pub async fn cancel_move(node: &impl OwnNode, id: ChangeId) -> Result<MoveOutcome, GroupError> {
     let mut reason = String::from("no answer in time");
     let attempts = async {
@@ -270,11 +273,22 @@ pub async fn cancel_move(node: &impl OwnNode, id: ChangeId) -> Result<MoveOutcom
         }
     };
     let result = timeout(node, CANCEL_TIMEOUT, attempts).await;
+    timeout(node, CHECK_INTERVAL, wait_for_end_at_home(node, id)).await;
     result.unwrap_or_else(|| {
         Err(GroupError::Unavailable(format!(
             "only the owner of the zones can cancel their move, and it has not done so ({reason}): try again"
         )))
     })
+}
+
+/// Home refuses the next move until it knows the end of this one. At home itself the call fails at once.
+async fn wait_for_end_at_home(node: &impl OwnNode, id: ChangeId) {
+    let link = Link::to_group(node, node.config().shared(), ServerGroupId::HOME);
+    while let Ok((home, _)) = link.fetch_config().await
+        && home.directory().running_move().map(ZoneMove::id) == Some(id)
+    {
+        node.sleep(SHORT_PAUSE).await;
+    }
 }
 
 async fn request_cancellation(
@@ -288,4 +302,27 @@ async fn request_cancellation(
     let message = GroupMessage::Founder(Some((running.id(), MoveStep::Cancel)));
     let source = Link::to_group(node, shared, running.source());
     source.fetch_directory(message).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::base::ids::Slot;
+
+    #[test]
+    fn a_large_offer_is_sent_in_several_answers() {
+        let id = SnapshotId {
+            slot: Slot::new(1),
+            hash: 1,
+        };
+        let all = ["aa", "bb", "cc"].map(Bytes::from);
+        let offer = OwnOffer {
+            wanted: None,
+            extract: Some((id, all.to_vec())),
+        };
+        assert_eq!(offer.chunks(id, 0, 1), Some((all[..1].to_vec(), false)));
+        assert_eq!(offer.chunks(id, 0, 4), Some((all[..2].to_vec(), false)));
+        assert_eq!(offer.chunks(id, 2, 4), Some((all[2..].to_vec(), true)));
+        assert_eq!(offer.chunks(SnapshotId { hash: 2, ..id }, 0, 4), None);
+    }
 }

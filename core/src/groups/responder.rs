@@ -4,6 +4,7 @@ use super::follower::{copy_from_home, other_cluster};
 use super::mover::{check_founders, record_step};
 use super::own_node::read_config;
 use super::restorer::record_restore;
+use super::zone_removal::fence_if_empty;
 use super::{GroupError, OwnNode};
 use crate::base::ids::{ChangeId, SnapshotId};
 use crate::config::{ConfigAt, GroupStatus, MoveStep};
@@ -18,16 +19,31 @@ const COPY_SLICE: Duration = Duration::from_millis(500);
 pub async fn answer(node: &impl OwnNode, request: GroupRequest) -> Result<GroupReply, GroupError> {
     let config = node.config();
     if request.home != config.shared().home_cluster() {
-        return Err(other_cluster());
+        let standing = config.shared().standing_of_left_out_groups(request.home);
+        let standing = standing.filter(|_| matches!(request.message, GroupMessage::Inquire(..)));
+        return Ok(GroupReply::Standing {
+            cluster: config.cluster(),
+            level: node.level().get(),
+            standing: standing.ok_or_else(other_cluster)?,
+        });
     }
     match request.message {
-        GroupMessage::Sync(cluster, _) if cluster != config.cluster() => Err(other_cluster()),
+        GroupMessage::Sync(cluster, _) | GroupMessage::FenceIfEmpty(cluster, ..)
+            if cluster != config.cluster() =>
+        {
+            Err(other_cluster())
+        }
         GroupMessage::Sync(_, home) => copy_and_report(node, home).await.map(GroupReply::Status),
         GroupMessage::Inquire(group) => Ok(GroupReply::Standing {
             cluster: config.cluster(),
             level: node.level().get(),
             standing: config.shared().standing_of(group),
         }),
+        GroupMessage::Heartbeat(cluster, http) => {
+            let now = node.now();
+            node.with_state(|it| it.heartbeats.record(cluster, http, now));
+            Ok(GroupReply::Done)
+        }
         GroupMessage::Founder(step) => {
             if let Some((id, step)) = step {
                 record_founder_step(node, id, &step).await?;
@@ -37,8 +53,9 @@ pub async fn answer(node: &impl OwnNode, request: GroupRequest) -> Result<GroupR
         GroupMessage::ReplaceOffer(failed) => Ok(answer_founder(node, Some(failed))),
         GroupMessage::Chunks(id, first) => {
             let first = usize::try_from(first).unwrap_or(usize::MAX);
+            let bytes_wanted = node.chunk_bytes_per_answer();
             let (chunks, is_last) = node
-                .with_state(|it| it.offer.chunks(id, first))
+                .with_state(|it| it.offer.chunks(id, first, bytes_wanted))
                 .ok_or_else(no_snapshot)?;
             let chunks = chunks.iter().map(|it| it.to_vec()).collect();
             Ok(GroupReply::Chunks { chunks, is_last })
@@ -56,6 +73,10 @@ pub async fn answer(node: &impl OwnNode, request: GroupRequest) -> Result<GroupR
             let (backup, _) = parse_config(&backup)?;
             record_restore(node, group, &backup, cluster, &server).await?;
             Ok(GroupReply::Done)
+        }
+        GroupMessage::FenceIfEmpty(_, zone, change) => {
+            let fence = fence_if_empty(node, zone, change).await?;
+            Ok(GroupReply::FenceIfEmpty(fence))
         }
         GroupMessage::Snapshot(_) | GroupMessage::History(..) => Err(no_snapshot()),
     }

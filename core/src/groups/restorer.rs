@@ -1,15 +1,14 @@
 //! What a server that restores a backup asks of the other groups (`config/groups/restore.rs`). A refusal
 //! ends the restore, and its text says what to do.
 
-use super::link::{Link, PROBE_TIMEOUT, http_addresses};
+use super::link::{Link, http_addresses};
 use super::own_node::{busy, read_config, try_change};
-use super::tasks::{TaskSet, timeout};
+use super::stopped::{require_no_answer, require_stopped};
 use super::{GroupError, Network, OwnNode};
 use crate::base::ids::{ClusterId, ServerGroupId};
 use crate::base::limits::CHANGE_TRIES;
 use crate::config::{
-    ConfigAt, Directory, GroupChange, GroupStage, HOME_NAME, HomeRestore, HomeRestoreError, Member,
-    SharedConfig,
+    ConfigAt, GroupChange, HOME_NAME, HomeRestore, HomeRestoreError, Member, SharedConfig,
 };
 use crate::wire::groups::{EncodedConfig, GroupMessage};
 use alloc::format;
@@ -39,7 +38,7 @@ async fn fetch_config(
 
 /// Waits until every other group has told what it knows, and returns the configuration for the restored
 /// home. `join` has a server of each group that runs.
-pub async fn restore_home(
+pub(super) async fn restore_home(
     network: &impl Network,
     restore: &mut HomeRestore,
     join: &[String],
@@ -71,7 +70,10 @@ pub async fn restore_home(
 }
 
 /// Refuses a `restored` home that the groups would take for a replaced one.
-pub fn check_restored_home(restore: &HomeRestore, restored: &SharedConfig) -> Result<(), String> {
+pub(super) fn check_restored_home(
+    restore: &HomeRestore,
+    restored: &SharedConfig,
+) -> Result<(), String> {
     match restore.is_newer_than_all_copies(restored) {
         true => Ok(()),
         false => Err("the other groups follow a home that was restored by a later clock than this machine's: set this clock. If that one was ahead, wait until its time has come, or stop all groups and restore them all (docs/GROUPS.md)".into()),
@@ -138,51 +140,14 @@ async fn require_all_stopped(network: &impl Network, restore: &HomeRestore) -> R
         let id = known.group_named(&name).ok_or_else(|| format!(
             "neither the backup nor a group that runs knows of zones in a group {name:?}: remove it from --forget"
         ))?;
-        require_stopped(network, restore.home_cluster(), &known, id).await?;
+        require_no_answer(network, restore.home_cluster(), &known, id).await?;
     }
     Ok(())
 }
 
-/// Refuses to give up the group `id` while any of its servers answers, even one without a majority or one
-/// that waits for its zones. Each of those could serve later.
-pub async fn require_stopped(
-    network: &impl Network,
-    home: ClusterId,
-    directory: &Directory,
-    id: ServerGroupId,
-) -> Result<(), String> {
-    let has_founders = match directory.stage_of(id) {
-        GroupStage::Invited | GroupStage::Waiting | GroupStage::Forgotten => return Ok(()),
-        GroupStage::Receiving | GroupStage::Founding => true,
-        GroupStage::Started => false,
-    };
-    let mut probes = TaskSet::new();
-    for server in directory.servers_of(id) {
-        let runs = async move {
-            if has_founders {
-                return network.identify(server).await.is_ok();
-            }
-            // Its address may have gone to the server that restores it.
-            let link = Link::new(network, home, vec![server.http.clone()]);
-            let answer = link.fetch_directory(GroupMessage::Founder(None)).await;
-            answer.is_ok_and(|(_, it)| it.own_group() == id)
-        };
-        probes.insert(&server.http, timeout(network, PROBE_TIMEOUT, runs));
-    }
-    let mut answers = probes.join().await;
-    answers.sort();
-    match answers.into_iter().find(|(_, runs)| *runs == Some(true)) {
-        Some((http, _)) => Err(format!(
-            "a server of group {} runs at {http}: stop all its servers for good first",
-            directory.name_of(id)
-        )),
-        None => Ok(()),
-    }
-}
-
 /// Makes home send its clients and its copies to the new cluster `genesis`, which is restored from the
 /// `backup` of another group. `join` has servers of any group that runs.
-pub async fn register_restored_group(
+pub(super) async fn register_restored_group(
     network: &impl Network,
     backup: &ConfigAt,
     genesis: &SharedConfig,
@@ -269,8 +234,7 @@ pub(super) async fn record_restore(
                 )));
             }
         };
-        let stopped = require_stopped(node, shared.home_cluster(), directory, id).await;
-        stopped.map_err(GroupError::Refused)?;
+        require_stopped(node, &shared, id).await?;
         try_change(node, &shared, "restore", change).await?;
     }
     Err(busy())

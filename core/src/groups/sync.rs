@@ -3,8 +3,9 @@
 //! The leader sends each change at once, and so does the server that has made it for a client. All servers
 //! ask for the status of each group, and step in when one stays behind.
 
+use super::heartbeats::recent_senders;
 use super::lag::{record_attempt, record_progress};
-use super::link::{Link, PROBE_TIMEOUT};
+use super::link::{Link, PROBE_TIMEOUT, http_addresses, without_repeats};
 use super::own_node::{is_leader, read_config, try_change, wait_for_change};
 use super::supersession::inquire;
 use super::tasks::{TaskSet, race, timeout};
@@ -41,14 +42,17 @@ enum SyncError {
     HomeSuperseded,
 }
 
-/// The address and the status of a server of a group.
+/// The address and the status of a server of a group. The listed servers may all have been replaced.
 pub(super) async fn fetch_status(
     node: &impl OwnNode,
     shared: &SharedConfig,
     id: ServerGroupId,
 ) -> Result<(String, GroupStatus), GroupError> {
-    let message = GroupMessage::Sync(cluster_of(shared, id)?, None);
-    Link::to_group(node, shared, id).fetch_status(message).await
+    let cluster = cluster_of(shared, id)?;
+    let mut addresses = http_addresses(shared.directory().servers_of(id));
+    addresses.extend(recent_senders(node, cluster));
+    let link = Link::new(node, shared.home_cluster(), without_repeats(addresses));
+    link.fetch_status(GroupMessage::Sync(cluster, None)).await
 }
 
 fn cluster_of(shared: &SharedConfig, id: ServerGroupId) -> Result<ClusterId, GroupError> {
@@ -171,6 +175,7 @@ async fn follow_group(
             return None;
         }
         let name = shared.directory().name_of(id);
+        let asked = node.now();
         let result = check_group(node, shared, id).await;
         let pause = match result {
             Err(SyncError::HomeSuperseded) => return Some(Superseded::according_to(name)),
@@ -184,7 +189,7 @@ async fn follow_group(
             }
         };
         let is_in_sync = matches!(result, Ok(true));
-        record_attempt(node, id, name, result.err().map(|it| it.to_string()));
+        record_attempt(node, id, name, asked, result.err());
         // This needs no majority, so that the last servers of an old home stop too.
         if !is_in_sync
             && let Some(Ok(answer)) = timeout(node, PROBE_TIMEOUT, inquire(node, shared, id)).await
@@ -198,6 +203,8 @@ async fn follow_group(
 
 /// Follows all groups, each at its own pace.
 pub(super) async fn run(node: &impl OwnNode) -> Superseded {
+    let now = node.now();
+    node.with_state(|it| it.heartbeats.listen(now));
     let mut links = TaskSet::new();
     loop {
         let config = node.config();

@@ -18,8 +18,8 @@ use crate::protocol::command::{Cause, UndeliveredGrant};
 use crate::protocol::history_record::HistoryBatch;
 use crate::protocol::key::Key;
 use crate::query::{
-    DryRun, EventPage, HistoryAccess, ItemView, LimitView, LockView, Page, PositionView, QueueView,
-    RowPage, SessionContents, SessionPage, TicketPage, Verdict,
+    DetailedEventPage, DryRun, HistoryAccess, ItemView, LimitView, LockView, Page, PositionView,
+    QueueView, RowPage, SessionContents, SessionPage, TicketPage, Verdict,
 };
 use crate::replica::durable_state::Record;
 pub use crate::replica::leader::transfer::TransferReason;
@@ -519,7 +519,7 @@ pub enum Reply {
     /// Past events of some locks.
     Events {
         /// The events.
-        page: EventPage,
+        page: DetailedEventPage,
         /// The last slot that the server has applied.
         slot: Slot,
         /// The agreed time at that slot, to compute how long ago an event was.
@@ -591,6 +591,9 @@ pub enum NotReady {
     /// The zone of the request is paused for a move.
     #[error("the zone is being moved to another group: try again in a moment")]
     ZoneMoving,
+    /// Its group is new or restored, and has not copied the users and zones of home.
+    #[error("its group waits for the users and zones of home: try again, or see `tenure group ls`")]
+    NoFirstCopy,
     /// Its operator wants to take it down, and sends its clients to other servers.
     #[error("it is draining: `tenure member undrain {node}` lets it serve again")]
     Drained {

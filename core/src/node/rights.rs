@@ -11,7 +11,7 @@
 use super::Node;
 use super::admission::RejectReason;
 use super::input::{Admin, ClientRequest, Query, Request, WatchTarget};
-use super::output::{Failure, Reply};
+use super::output::{Failure, NotReady, Reply};
 use crate::base::ids::ZoneId;
 use crate::config::{
     Change, Enforcement, GroupChange, Identity, MoveStep, PermittedLocks, Principal,
@@ -101,6 +101,7 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
         ClientRequest::Force(force) => right_for_targets(Verb::Force, [&force.key], [ClaimRef::Grant(force.fence)]),
         ClientRequest::Kill(kill) => right_for_targets(Verb::Force, [], [ClaimRef::Session(kill.session)]),
         ClientRequest::Admin(Admin::Configure(configure)) => right_for_change(&configure.change),
+        ClientRequest::Admin(Admin::SkipWait { ticket, .. }) => right_for_targets(Verb::Lock, [], [ClaimRef::Ticket(*ticket)]),
         ClientRequest::Admin(Admin::HandOver { .. } | Admin::Unheard(_)) => {
             RequiredRight::Everything(Verb::Admin)
         }
@@ -193,6 +194,7 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
         )
         | Change::Member(_)
         | Change::Zone { .. }
+        | Change::RemoveZone(..)
         | Change::Policy(_)
         | Change::Role { .. }
         | Change::Remove { .. }
@@ -268,6 +270,9 @@ impl Node {
         self.check_session_rights(request)?;
         let is_of_users = request.is_from_user();
         let is_stale = matches!(request.ask, ClientRequest::Stale(_));
+        if is_of_users && self.must_wait_for_first_copy(request) {
+            return Err(Failure::NotReady(NotReady::NoFirstCopy).into());
+        }
         if is_of_users && !is_stale && !self.was_user_list_current() {
             return Err(Failure::NoQuorum.into());
         }
@@ -331,6 +336,13 @@ impl Node {
             self.report_operator_event(audit_log::audit_event(request, finding));
         }
         result
+    }
+
+    /// A new or restored group would refuse valid keys. Only its status and metrics are open to known ones.
+    fn must_wait_for_first_copy(&self, request: &Request) -> bool {
+        let is_status = matches!(request.ask, ClientRequest::Stale(Query::Config));
+        let has_copy = self.machine.shared_config().directory().has_first_copy();
+        !(has_copy || is_status && self.authenticate(request.principal).is_ok())
     }
 
     /// Whether this server follows the log, or did until it lost the leader a moment ago. After a start
@@ -471,7 +483,11 @@ impl Node {
             return right_for_locks(Verb::Force, [key]);
         }
         let mut need = right_for_request(request);
-        let (ClientRequest::Cancel { ticket }, Some(zone)) = (request.inner(), zone) else {
+        let (
+            ClientRequest::Cancel { ticket } | ClientRequest::Admin(Admin::SkipWait { ticket, .. }),
+            Some(zone),
+        ) = (request.inner(), zone)
+        else {
             return need;
         };
         // The log knows only whose grant is converted, and not which user asked for the conversion.

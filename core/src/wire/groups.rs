@@ -1,13 +1,14 @@
 //! The requests between the servers of different groups, and their replies. They travel over HTTP, in
 //! postcard, and only between holders of the token key.
 
-use crate::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId, ZoneId};
+use crate::base::ids::{ChangeId, ClusterId, Fence, ServerGroupId, SnapshotId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::{
     ConfigAt, Directory, GroupStanding, GroupStatus, Member, MoveStep, SharedConfig,
 };
 use crate::protocol::history_record::LogSpan;
 use alloc::boxed::Box;
+use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +52,11 @@ pub enum GroupMessage {
     Chunks(SnapshotId, u32),
     /// From a founder that cannot get this offer: the directory. The server makes another offer.
     ReplaceOffer(SnapshotId),
+    /// To home: a server of this cluster runs, with this HTTP address. Servers before 0.4 refuse it.
+    Heartbeat(ClusterId, String),
+    /// From home: whether a zone is empty in the group with this cluster, which must have this change.
+    /// Servers before 0.4 refuse this.
+    FenceIfEmpty(ClusterId, ZoneId, ChangeId),
 }
 
 // The order of the variants is their number: add at the end only.
@@ -63,7 +69,7 @@ pub enum GroupReply {
     Directory(Box<Directory>),
     /// To `ReadConfig`.
     Config(EncodedConfig),
-    /// To `Restore`.
+    /// To `Restore` and `Heartbeat`.
     Done,
     /// To `Inquire`.
     Standing {
@@ -81,6 +87,8 @@ pub enum GroupReply {
         /// Whether no chunk follows.
         is_last: bool,
     },
+    /// To `FenceIfEmpty`: the highest fence of the zone, if it is empty.
+    FenceIfEmpty(Option<Fence>),
 }
 
 /// A configuration in its stored form, and the agreed time at which it was current.
@@ -88,9 +96,16 @@ pub enum GroupReply {
 pub struct EncodedConfig(Vec<u8>, ClusterTime);
 
 impl EncodedConfig {
-    /// Encodes a configuration that was current at `time`.
+    /// Encodes a configuration that was current at `time`. Earlier versions could not read its freeze.
     pub fn new(shared: &SharedConfig, time: ClusterTime) -> Self {
-        Self(shared.encode().into(), time)
+        Self(
+            shared
+                .with_freeze(None)
+                .without_key_warnings()
+                .encode()
+                .into(),
+            time,
+        )
     }
 
     /// `None` if the bytes are damaged, or of a newer version.

@@ -103,6 +103,7 @@ impl FounderDisk for Host {
     }
 
     async fn store_copy(&self, mut state: Machine) -> Result<u64, String> {
+        self.end_download();
         self.sim.sleep(self.sim.draw(MS, 1_000 * MS)).await;
         self.check_disk()?;
         assert_eq!(state.audit(), Ok(()));

@@ -18,7 +18,7 @@ use tenure_core::groups::{self, GroupError, GroupState, Network, OwnNode, Server
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::command::RetryIdentity;
-use tenure_core::wire::groups::{GroupReply, GroupRequest};
+use tenure_core::wire::groups::{GroupMessage, GroupReply, GroupRequest};
 
 /// TCP sends a lost packet again after this time.
 const RETRANSMISSION: Nanos = 200 * MS;
@@ -40,6 +40,8 @@ pub(super) struct Host {
 pub(super) struct HostMemory {
     groups: GroupState,
     last_report: String,
+    /// Whether a download runs, of which no call has failed and no chunk was damaged.
+    is_download_intact: bool,
 }
 
 type CallResult = Result<Vec<u8>, GroupError>;
@@ -66,6 +68,11 @@ impl Host {
     /// The last thing that this process has told its operator.
     pub(super) fn last_report(&self) -> String {
         self.memory.borrow().last_report.clone()
+    }
+
+    /// Returns whether a download has run without a fault.
+    pub(super) fn end_download(&self) -> bool {
+        std::mem::take(&mut self.memory.borrow_mut().is_download_intact)
     }
 
     /// Runs the procedures of a server whose node has started.
@@ -152,14 +159,23 @@ impl Network for Host {
     ) -> Result<GroupReply, GroupError> {
         let to = http.parse().expect("an address is an index");
         let request = GroupRequest::parse(&request.encode()).expect("a request can be read");
+        let is_first = matches!(request.message, GroupMessage::Chunks(_, 0));
+        let was_intact = self.end_download() || is_first;
         let exchange = async {
             late_reports::delay_or_repeat(self, to, &request).await;
             self.deliver(to, request).await
         };
         let reply = groups::timeout(self, patience, exchange).await;
-        let reply = reply.ok_or_else(|| unavailable("no answer in time"))??;
-        let mut reply = GroupReply::parse(&reply).expect("a reply can be read");
+        let sent = reply.ok_or_else(|| unavailable("no answer in time"))??;
+        let mut reply = GroupReply::parse(&sent).expect("a reply can be read");
         self.sim.world().inspect_reply(&mut reply);
+        if let GroupReply::Chunks { is_last, .. } = reply {
+            self.memory.borrow_mut().is_download_intact = was_intact && reply.encode() == sent;
+            self.sim
+                .world()
+                .marks
+                .hit_if(is_last && !is_first, Mark::MoveInSeveralAnswers);
+        }
         Ok(reply)
     }
 
@@ -182,6 +198,11 @@ impl Network for Host {
     }
 
     fn report(&self, status: String) {
+        // A founder reports only failures between its download and the storing of its copy.
+        if self.end_download() {
+            let property = "a download without a fault gives a copy";
+            self.sim.world().errors.record(property, status.clone());
+        }
         if self.last_report() != status {
             self.sim.world().record(self.process.0, || status.clone());
             self.memory.borrow_mut().last_report = status;
@@ -211,6 +232,10 @@ impl OwnNode for Host {
             true => Level::SENDER_TIME,
             false => Level::LATEST,
         }
+    }
+
+    fn chunk_bytes_per_answer(&self) -> usize {
+        self.sim.world().chunk_bytes_per_answer
     }
 
     async fn ask(&self, ask: ClientRequest) -> Reply {

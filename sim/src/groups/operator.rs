@@ -74,6 +74,24 @@ impl Simulation {
         )
     }
 
+    /// Does what `tenure group forget` does. Returns whether the group is known to be forgotten.
+    pub(super) async fn try_to_forget(&self, id: ServerGroupId) -> bool {
+        let (server, (shared, _)) = self.read_home().await;
+        let host = Host::of(self, server);
+        let node = host.clone();
+        let check = async move { groups::require_stopped(&node, &shared, id).await };
+        let Some(Ok(stopped)) = host.execute(7 * SECOND, check).await else {
+            return false;
+        };
+        let Some((shared, _)) = self.read_config(server).await else {
+            return false;
+        };
+        match stopped.forget_in(&shared) {
+            Ok(change) => self.change(server, &shared, Change::Group(change)).await,
+            Err(_) => false,
+        }
+    }
+
     /// Makes changes at home, until `next` has none. Returns the last configuration.
     pub(super) async fn change_home(
         &self,
@@ -140,8 +158,11 @@ fn has_closed_port(sim: &Simulation, home: &SharedConfig, group: ServerGroupId) 
 
 async fn cancel_running_move(sim: &Simulation) {
     let (server, (shared, _)) = sim.read_home().await;
-    if let Some(id) = shared.directory().running_move().map(|it| it.id()) {
-        let host = Host::of(sim, server);
+    if let Some(running) = shared.directory().running_move() {
+        let id = running.id();
+        let source = shared.directory().servers_of(running.source()).first();
+        let source = source.filter(|_| running.has_begun() && sim.chance(500_000));
+        let host = Host::of(sim, source.map_or(server, address_of));
         let node = host.clone();
         host.execute(SECOND, async move { groups::cancel_move(&node, id).await })
             .await;

@@ -33,7 +33,7 @@ async fn choose_cluster(sim: &Simulation) -> Option<ClusterId> {
     })
 }
 
-/// Ends early if the group is lost. A group of one server is left alone: home would have to be told of the new one.
+/// Ends early if the group is lost. A group of one server is left alone.
 async fn replace_server(sim: &Simulation, cluster: ClusterId) -> Option<()> {
     let (_, first) = read_config(sim, cluster).await?;
     let members = Vec::from_iter(first.members().iter().map(|it| (it.node, address_of(it))));

@@ -127,3 +127,29 @@ fn home_works_without_zones(groups: &Groups, api_key: &str) {
         "{warning}"
     );
 }
+
+#[test]
+fn new_servers_of_home_copy_its_changes_after_default_has_moved() {
+    let mut groups = Groups::home_only(&[]);
+    groups.operate(HOME, "user add early");
+    groups.add_group("perth", 1);
+    groups.move_zones("default", "perth");
+    groups.operate(HOME, "user add late");
+    // After two snapshots, the log cannot bring these changes.
+    for user in ["ann", "bob"] {
+        groups.operate(HOME, &format!("user add {user}"));
+        groups.save_backup(HOME);
+    }
+    groups.add_two_home_servers();
+    for server in [2, 3] {
+        wait_until("it has copied its gaps", || {
+            let metrics = groups.send(server, "GET /metrics", &[]).body;
+            metrics.contains("tenure_history_gaps{state=\"copying\"} 0")
+        });
+    }
+    groups.servers[HOME].kill();
+    wait_until("a new server lists the changes", || {
+        let changes = text(&groups.try_operate(2, "config history --from 1h").stdout);
+        changes.contains("user early") && changes.contains("user late")
+    });
+}

@@ -13,6 +13,22 @@ impl Groups {
         assert!(self.data(server).join("superseded").exists());
     }
 
+    /// The server must deny neither the API key nor the zone `ci`, of which it cannot know.
+    pub(super) fn assert_waits_for_first_copy(&self, server: usize, api_key: &str) {
+        let bearer = format!("Bearer {api_key}");
+        let with_key = [("Authorization", bearer.as_str())];
+        for (request, headers) in [
+            ("GET /readyz", &[][..]),
+            ("GET /v1/zones/ci/locks/a", &[]),
+            ("GET /v1/zones/ci/locks/a", &with_key),
+            ("GET /v1/config?stale=true", &with_key),
+        ] {
+            let answer = self.send(server, request, headers);
+            assert_eq!(answer.status, 503, "{request}: {answer:?}");
+            assert!(answer.body.contains("waits for the users"), "{answer:?}");
+        }
+    }
+
     /// Starts a move of `shop` to a new group of two, and holds it in its pause. Returns the command, and
     /// the founder that is stopped.
     pub(super) fn pause_move_to(&mut self, name: &str, source: usize) -> (Process, usize) {
@@ -108,6 +124,15 @@ fn a_move_is_cancelled_in_its_pause_at_home_and_at_another_source() {
 }
 
 #[test]
+fn the_source_cancels_a_move_without_home() {
+    let mut groups = Groups::start(&[], 1);
+    let _paused = groups.pause_move_to("oslo", 1);
+    groups.servers[HOME].kill();
+    assert_eq!(groups.operate(1, "group move --cancel").1, "");
+    groups.operate(1, "acquire a --zone shop");
+}
+
+#[test]
 fn a_user_who_is_removed_during_a_move_is_warned_of() {
     let mut groups = Groups::home_only(&["--require-keys"]);
     groups.operate(HOME, "zone shop locks=1000");
@@ -140,8 +165,8 @@ fn another_server_offers_the_zones_if_the_first_one_is_lost() {
 }
 
 #[test]
-fn a_lag_is_shown_and_a_group_fetches_what_home_cannot_send() {
-    let name = "groups::links::a_lag_is_shown_and_a_group_fetches_what_home_cannot_send";
+fn a_lag_is_shown_at_both_ends_until_the_link_is_back() {
+    let name = "groups::links::a_lag_is_shown_at_both_ends_until_the_link_is_back";
     in_network_namespace(name, || {
         let groups = Groups::home_on(Machines::plain(), tenure(), &[]).with_perth(1);
         let network = groups.machines.network();
@@ -159,7 +184,7 @@ fn a_lag_is_shown_and_a_group_fetches_what_home_cannot_send() {
             "{warning}"
         );
         assert!(metric(HOME) >= 4.0);
-        let lag = "group perth has lacked a change of users or zones for";
+        let lag = "lacked a change of users or zones for";
         wait_until("the list warns", || {
             groups.operate(HOME, "group ls").1.contains(lag)
         });
@@ -167,10 +192,9 @@ fn a_lag_is_shown_and_a_group_fetches_what_home_cannot_send() {
         assert!(report.contains(lag), "{report}");
         wait_until("perth knows that it is cut off", || metric(1) >= 5.0);
 
-        groups.operate(HOME, "group set perth http=127.0.0.1:1");
         network.reconnect(machines::namespace_of(HOME));
         network.reconnect(machines::namespace_of(1));
-        wait_until("perth has fetched the change", || {
+        wait_until("perth has the change", || {
             groups
                 .send(1, "GET /v1/config", &[])
                 .body

@@ -242,7 +242,7 @@ impl Router {
 fn find_web_page(path: &str) -> Option<fn(&AppState, &Parts) -> HandlerResult> {
     let is_file = |name: &str| !name.is_empty() && !name.contains('/');
     Some(match path {
-        "/" | "/ui/" => |_, _| Ok(ui::redirect_to_dashboard()),
+        "/" | "/ui/" | "/ui/index.html" => |_, head| Ok(ui::redirect_to_dashboard(head)),
         "/ui" => |_, head| ui::serve_page(head),
         _ if path.starts_with("/ui/") => |_, head| ui::serve_file(head),
         "/docs" => |_, head| openapi_viewer::serve_viewer(head),
@@ -292,7 +292,7 @@ async fn route_to_operation(
     let path = head.parts.uri.path();
     let config = state.config.current();
     let directory = config.shared().directory();
-    let is_shared = || is_home_scoped(path) || path == "/v1/config" && directory.is_home();
+    let is_shared = || directory.is_home() && (is_home_scoped(path) || path == "/v1/config");
     let groups = match directory.is_empty() {
         true => GroupRoute::Here,
         false => match other_group_for(directory, head)? {

@@ -93,6 +93,12 @@ pub(crate) fn other_group_for(
         Some(RequestZone::Known(zone)) => Some(directory.owner_of(*zone)),
         Some(RequestZone::Unknown(_)) => None,
         None if is_zone_scoped(path) => Some(directory.owner_of(ZoneId::new(0))),
+        // The source of a move ends its pause also without home.
+        None if path.starts_with("/v1/groups/") && path.ends_with(":cancel-move") => {
+            let begun = directory.running_move().filter(|it| it.has_begun());
+            let own = begun.filter(|it| it.source() == directory.own_group());
+            Some(own.map_or(ServerGroupId::HOME, |it| it.source()))
+        }
         None if is_home_scoped(path) => Some(ServerGroupId::HOME),
         None => return Ok(None),
     };

@@ -74,7 +74,7 @@ documents! {
             .collect(),
         /// Its servers that take clients.
         servers: Vec<GroupServerBody> = servers.iter().map(GroupServerBody::of).collect(),
-        /// The age of the oldest change of `home` that it lacks. A server of `home` knows this of all groups, and another server of its own.
+        /// The age of the oldest change of `home` that it lacks, or the time for which their link has been broken. A server of `home` knows this of all groups, and another server of its own.
         lag_ms?: Option<u64> = lag.as_ref().map(|it| millis(it.age)),
         /// Whether that is longer than a working connection needs.
         lags?: bool = lag.as_ref().is_some_and(GroupLag::is_excessive),
@@ -119,7 +119,7 @@ pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResul
     Ok(add_header_if_stale(response, is_stale))
 }
 
-fn group_problem(error: GroupError) -> Problem {
+pub(crate) fn group_problem(error: GroupError) -> Problem {
     match error {
         GroupError::Unavailable(detail) => Problem::new(codes::NOT_READY, detail),
         GroupError::Refused(detail) => Problem::new(codes::CONFIG_UNFIT, detail),
@@ -255,16 +255,12 @@ pub(crate) async fn cancel_move(context: Context, fields: Box<ChangeParams>) -> 
 pub(crate) async fn forget(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
     let (shared, ..) = context.read_config(false).await?;
     let id = other_group_named(&shared, &context.path_name()?)?;
-    let stopped = groups::require_stopped(
-        context.state(),
-        shared.home_cluster(),
-        shared.directory(),
-        id,
-    );
-    stopped
-        .await
-        .map_err(|detail| Problem::new(codes::CONFIG_UNFIT, detail))?;
-    let forget = |_: &SharedConfig| Ok(Change::Group(GroupChange::Forget(id)));
+    let stopped = groups::require_stopped(context.state(), &shared, id).await;
+    let stopped = stopped.map_err(group_problem)?;
+    let forget = |home: &SharedConfig| {
+        let change = stopped.forget_in(home);
+        change.map(Change::Group).map_err(group_problem)
+    };
     context.change_and_respond(fields.by, forget).await
 }
 

@@ -149,7 +149,9 @@ impl NotReady {
             Self::Draining | Self::Drained { .. } => {
                 request.is_clients() && request.gives_back().is_none()
             }
-            Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes => request.is_clients(),
+            Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes | Self::NoFirstCopy => {
+                request.is_clients()
+            }
             Self::OtherGroup | Self::NewZone | Self::ZoneMoving => request.is_of_zone(),
         }
     }
@@ -162,7 +164,11 @@ impl Node {
         if self.machine.scope() == StateScope::Witness {
             return Some(NotReady::OnlyVotes);
         }
-        let (shared, quorum) = (self.machine.shared_config(), self.config.quorum());
+        let shared = self.machine.shared_config();
+        if !shared.directory().has_first_copy() {
+            return Some(NotReady::NoFirstCopy);
+        }
+        let quorum = self.config.quorum();
         let node = self.config.me();
         // If no other server takes clients, this one serves although it is drained. Otherwise all
         // grants would end.

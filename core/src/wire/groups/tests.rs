@@ -5,7 +5,6 @@ use crate::base::ids::{NodeId, Slot};
 use crate::base::time::TimeOfDay;
 use crate::config::{Change, GroupChange, SnapshotOffer};
 use crate::protocol::history_record::LogPoint;
-use alloc::string::String;
 use alloc::{format, vec};
 
 const SNAPSHOT: SnapshotId = SnapshotId {
@@ -60,6 +59,8 @@ fn requests() -> Vec<(&'static str, GroupRequest)> {
         ("inquire", GroupMessage::Inquire(ServerGroupId::new(1))),
         ("chunks", GroupMessage::Chunks(SNAPSHOT, 3)),
         ("replace_offer", GroupMessage::ReplaceOffer(SNAPSHOT)),
+        ("fence_if_empty", GroupMessage::FenceIfEmpty(cluster, ZoneId::new(1), ChangeId::new(5))),
+        ("heartbeat", GroupMessage::Heartbeat(cluster, "a:7600".into())),
     ];
     Vec::from(messages.map(|(name, it)| (name, GroupRequest::new(ClusterId([7; 16]), it))))
 }
@@ -82,6 +83,7 @@ fn replies() -> Vec<(&'static str, GroupReply)> {
         ("directory", GroupReply::Directory(directory)),
         ("config", GroupReply::Config(encoded_config())),
         ("done", GroupReply::Done),
+        ("empty", GroupReply::FenceIfEmpty(Some(Fence::new(77)))),
         (
             "standing",
             GroupReply::Standing {

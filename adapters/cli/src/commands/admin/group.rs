@@ -131,12 +131,8 @@ pub(super) fn describe_lag(group: &Value) -> Option<String> {
     let error = group["link_error"]
         .as_str()
         .map(|it| format!(" ({})", terminal_safe_text(it)));
-    // A group that cannot reach home does not know whether there are changes.
-    let verb = if group["own"] == true {
-        "may have"
-    } else {
-        "has"
-    };
+    // Without a link, neither end knows what the other has.
+    let verb = if error.is_some() { "may have" } else { "has" };
     Some(format!(
         "group {} {verb} lacked a change of users or zones for {age}{}",
         safe_json_text(&group["name"]),

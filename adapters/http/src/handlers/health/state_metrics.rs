@@ -154,7 +154,7 @@ impl Scrape {
         let forgotten = owners.filter(|group| directory.stage_of(*group) == GroupStage::Forgotten);
         let help = "Zones whose group is forgotten.";
         self.gauge("tenure_zones_without_group", help, forgotten.count() as f64);
-        let help = "The age of the oldest change of users and zones that a group lacks.";
+        let help = "The age of the oldest change of users and zones that a group lacks, or the time for which its link with home has been broken.";
         let lags = self.gauges("tenure_group_lag_seconds", help, &["group"]);
         for (id, group) in directory.groups() {
             if let Some(lag) = state.with_state(|it| it.lag_of(*id, state.now())) {

@@ -166,6 +166,7 @@ fn no_state_refuses_the_local_copy_of_the_configuration() {
         NotReady::OtherGroup,
         NotReady::NewZone,
         NotReady::ZoneMoving,
+        NotReady::NoFirstCopy,
     ] {
         assert!(!state.refuses(&request), "{state:?}");
     }

@@ -38,7 +38,7 @@ pub(super) async fn check_other_groups(service: &ServiceArgs) -> Vec<Check> {
 
 fn check_lag(group: &Value) -> Option<Check> {
     let check = alerts::GROUP_LAGS.error(describe_lag(group)?);
-    Some(check.with_fix("let the HTTP ports of this group and of home reach each other. Until then, removed API keys work there"))
+    Some(check.with_fix("let the HTTP ports of this group and of home reach each other. Until then, requests that are forwarded between them fail, and removed API keys may work there"))
 }
 
 fn check_move(last: &Value) -> Option<Check> {
