@@ -22,6 +22,7 @@ mod codec;
 mod groups;
 mod member_admission;
 mod membership;
+mod restore_freeze;
 mod retention;
 mod rights;
 mod shared;

@@ -90,7 +90,7 @@ pub(crate) use view::history::live_claims::{LiveHold, LiveWait};
 pub use view::hold_times::EndedGrant;
 pub(crate) use view::live_holder_search::HolderSearches;
 pub(crate) use view::lock_events::EventSearch;
-pub use view::lock_events::{EventPage, LockEvent};
+pub use view::lock_events::{Claimant, DetailedEventPage, EventPage, LockEvent};
 pub use view::old_token_key_usage::OldTokenCount;
 pub use view::queue_position::PositionView;
 pub(crate) use view::read_budget::ReadBudget;
@@ -432,7 +432,7 @@ impl Machine {
         let mut later = Vec::with_capacity(entry.commands().count());
         // A slot has one change of the configuration at most, and a stop-sign is one.
         if entry.kind() != EntryKind::Stop {
-            self.abort_overdue_move(slot, clock);
+            self.apply_config_timeout(slot, clock);
         }
         match entry.kind() {
             EntryKind::Noop => {}
@@ -470,7 +470,8 @@ impl Machine {
             .earliest_due_record(None)
             .map(|it| self.record_due_time(it));
         let of_move = self.shared.directory().move_deadline().map(|(at, _)| at);
-        let earliest = of_record.into_iter().chain(of_move).min();
+        let deadlines = [of_record, of_move, self.shared.frozen_until()];
+        let earliest = deadlines.into_iter().flatten().min();
         earliest.map(|at| at.max(self.stamp))
     }
 

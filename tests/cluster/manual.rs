@@ -1,5 +1,6 @@
 //! Runs the `tenure` commands of the manual's examples in a shell, with their own addresses.
 
+mod restores;
 mod tutorial;
 
 use std::collections::BTreeSet;
@@ -49,14 +50,15 @@ fn block(with: &str) -> String {
     found.remove(0)
 }
 
-/// The lines of a block that run `tenure` or set its variables, each with the line after it.
+/// The lines of a block that run `tenure`, set its variables or copy its key, each with the line after it.
 fn commands(block: &str) -> Vec<(&str, &str)> {
     let lines = block.lines().zip(block.lines().skip(1).chain([""]));
     let typed = lines.filter_map(|(line, next)| match block.starts_with("sh\n") {
         true => Some((line, next)),
         false => Some((line.split_once("$ ")?.1, next)),
     });
-    let is_meant = |line: &str| line.starts_with("tenure ") || line.starts_with("export TENURE_");
+    let starts = ["tenure ", "export TENURE_", "install -D -m 600 saved/"];
+    let is_meant = |line: &str| starts.iter().any(|it| line.starts_with(it));
     typed.filter(|(line, _)| is_meant(line)).collect()
 }
 
@@ -206,7 +208,6 @@ fn every_example_with_the_command_line_runs() {
             security,
             loopback_keys,
             rotation,
-            backup,
             groups,
             growing,
             limits,
@@ -220,6 +221,7 @@ fn every_example_with_the_command_line_runs() {
         }
         let mut others = blocks();
         others.retain(|block| !block.contains("$ kubectl ")); // `tests/packaging` runs these
+        others.retain(|block| !restores::is_about_backups(block));
         others.retain(|block| !commands(block).is_empty() && !ran.contains(block));
         assert!(others.is_empty(), "no test runs {others:#?}");
     });
@@ -302,32 +304,7 @@ fn rotation(shell: &mut Shell) -> Vec<String> {
     steps.map(|with| shell.run_block(with)).into()
 }
 
-/// The API key of a user works in the restored cluster, at a server that joined it.
-fn backup(shell: &mut Shell) -> Vec<String> {
-    shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
-    let key = shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
-    let saved = shell.run_block("one$ tenure snapshot status tenure.backup");
-    shell.servers.clear();
-    let recovered = shell.run_block("snapshot save survivor.backup");
-    shell.set("saved/token.key", "data/token.key");
-    let install = block("--restore tenure.backup");
-    let install = install
-        .lines()
-        .find_map(|line| line.trim_start().strip_prefix("one$ install"));
-    shell.run(
-        &format!("install{}", install.expect("it copies the key")),
-        "",
-    );
-    let restored = shell.run_block("--restore tenure.backup");
-    let key = key.trim();
-    shell.run(
-        &format!("TENURE_API_KEY={key} tenure acquire deploy/a --endpoints 10.0.0.3:7601"),
-        "",
-    );
-    vec![saved, recovered, restored]
-}
-
-/// A lock survives the move of its zone, and the restore of its new group.
+/// A lock survives the move of its zone.
 fn groups(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     for words in [
@@ -341,15 +318,7 @@ fn groups(shell: &mut Shell) -> Vec<String> {
         "tenure group invite perth --count",
         "tenure group move shop ci",
     ];
-    let mut ran = moved.map(|with| shell.run_block(with)).to_vec();
-    shell.run(
-        "tenure snapshot save perth.backup --root data --endpoints 10.0.0.2:7601",
-        "",
-    );
-    shell.servers.truncate(1);
-    shell.run("install -D -m 600 data/token.key restored/token.key", "");
-    shell.set("10.8.0.1", "10.0.0.2");
-    ran.push(shell.run_block("--restore perth.backup"));
+    let ran = moved.map(|with| shell.run_block(with)).to_vec();
     shell.run("tenure ls --zone ci --root data | grep kept", "");
     ran
 }

@@ -28,7 +28,11 @@ fn a_backup_is_restored() {
         let address = add_remote_address();
         for release in Release::all_from_level(USERS_LEVEL) {
             let mut cluster = Cluster::new(Store::from_release(release, "secure"), address);
-            cluster.restore("tenure.backup", &[]);
+            cluster.restore("tenure.backup", &["--freeze", "1h"]);
+            cluster.wait_until_ready();
+            let admin = cluster.user(tenure(), "admin");
+            admin.assert_refused("acquire lost", "zone-closed");
+            admin.succeeds("config set freeze=off");
             check_with_client(release, &cluster, tenure());
         }
     });

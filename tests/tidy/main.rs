@@ -8,6 +8,7 @@ mod crate_graph;
 mod exported_types;
 mod links;
 mod module_graph;
+mod safe_advice;
 mod settings;
 mod shared_lints;
 mod sizes;

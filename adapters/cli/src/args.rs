@@ -337,7 +337,7 @@ impl HeldByArgs {
 pub(crate) enum ConfigCommand {
     /// Print the configuration.
     Show(ServiceOutputArgs),
-    /// Change settings of the cluster: members_min, leader_location, rights, history_age or history_size.
+    /// Change settings of the cluster: members_min, leader_location, rights, history_age or history_size. freeze=off ends the freeze of a restore.
     Set(ConfigEditArgs),
     /// List the last changes and their authors, the newest first.
     History {
@@ -442,7 +442,7 @@ pub(crate) struct MemberArgs {
 /// The arguments of `zone`.
 #[derive(Debug, Args)]
 pub(crate) struct ZoneArgs {
-    /// Name of the zone, which `add` may precede; or `ls` alone, to list the zones.
+    /// Name of the zone, which `add` or `rm` may precede; or `ls` alone, to list the zones.
     #[arg(value_name = "ZONE")]
     pub(crate) name: String,
     /// Settings to change: locks, tickets, sessions, state, rate or group.

@@ -75,6 +75,10 @@ impl NodeInterface for Node {
     }
 }
 
+const SUPERSEDED_ADVICE: &str = "The data is intact. To undo a restore, stop the restored servers for good, wait \
+    until their locks have ended, remove the file `superseded` from this data directory, and start again. Otherwise \
+    save the data with `tenure snapshot save FILE --data DIR`, then empty the data directory, and join the restored cluster";
+
 /// Why a host stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum HostError {
@@ -89,13 +93,13 @@ pub enum HostError {
     Removed(String),
     /// A peer belongs to a cluster that was restored from a backup of this one.
     #[error(
-        "stopped, because cluster {0} was restored from a backup of this server's cluster, and replaces it: \
-         empty the data directory, and join the restored cluster"
+        "stopped, because cluster {0} was restored from a backup of this server's cluster, and replaces it. \
+         {SUPERSEDED_ADVICE}"
     )]
     Superseded(ClusterId),
     /// Another group knows that this server's group no longer counts.
     #[error(
-        "stopped, because {0}. If no other group has its zones, keep the data directory: see docs/GROUPS.md"
+        "stopped, because {0}. {SUPERSEDED_ADVICE}, unless no other group has its zones (docs/GROUPS.md)"
     )]
     GroupSuperseded(tenure_core::groups::Superseded),
     /// The disk failed.
@@ -264,7 +268,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         self.callers
             .metrics
             .zones
-            .create_zone_series(publisher.current().shared());
+            .update_zone_series(publisher.current().shared());
         self.publisher = Some(publisher);
         self
     }
@@ -378,7 +382,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             }
             event_reporting::log_machine_level(&mut self.logged_level, &view);
             let ends = &self.metrics.api_key_expiry;
-            self.api_keys.report_expiring_keys(&view, now, ends);
+            let soon = &self.metrics.api_keys_expiring;
+            self.api_keys.report_expiring_keys(&view, now, ends, soon);
             let now = (view.applied, view.machine.stamp());
             for (mut count, reply_to) in age_queries {
                 match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {

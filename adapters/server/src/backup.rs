@@ -150,34 +150,28 @@ impl Backup {
         self.machine
     }
 
-    /// The first state of the new cluster `genesis`, whose token keys are `secrets`. It is one of the
-    /// groups in `among_groups`, or has none. Logs what is lost.
+    /// The first state of the new cluster `genesis`. It is one of the groups in `among_groups`, or has none.
     pub(crate) fn into_restored_machine(
         self,
         genesis: &SharedConfig,
         among_groups: Option<SharedConfig>,
-        secrets: &Secrets,
+        freeze: Duration,
     ) -> Result<Machine, BackupError> {
-        let mut losses = self.restore_loss_warnings();
-        losses.extend(self.token_key_change_warning(secrets));
-        let (taken, now) = (self.header.created_at, clock::since_1970());
+        let taken = self.header.created_at;
+        let now = clock::since_1970();
         let from_future = self.future_date_message(now);
-        let times = RestoreTimes { taken, now };
+        let times = RestoreTimes { taken, now, freeze };
         let successor = match among_groups {
-            Some(shared) => self.machine.into_restored_group(shared, genesis, times),
+            Some(shared) => self.machine.into_restored_group(&shared, genesis, times),
             None => self.machine.into_restored_cluster(genesis, times),
         };
-        let successor = successor.map_err(|error| BackupError {
+        successor.map_err(|error| BackupError {
             path: self.path,
             problem: match error {
                 RestoreClockError::Behind => BackupProblem::FromFuture(from_future),
                 RestoreClockError::Ahead => BackupProblem::Clock(error),
             },
-        })?;
-        for loss in losses {
-            tracing::warn!(%loss, "a backup is restored");
-        }
-        Ok(successor)
+        })
     }
 }
 

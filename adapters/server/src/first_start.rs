@@ -37,6 +37,7 @@ pub use cluster_mismatch::OtherClusterError;
 pub(crate) use cluster_mismatch::{
     check_group_standing, check_not_superseded, poll_for_successor_cluster, write_superseded_marker,
 };
+pub use restore::rehearse_restore;
 
 mod cluster_mismatch;
 mod moved_zones;
@@ -284,13 +285,14 @@ pub(crate) async fn determine_data_dir_owner(
         }
         ClusterSource::FromDataDir => return Err(StartError::Empty(dir.clone())),
     };
-    create_data_dir(dir, (node, incarnation), &genesis, restored, joins)
+    create_data_dir(dir, node, incarnation, &genesis, restored, joins)
 }
 
 /// Creates the data directory of a server that `joins` the cluster `genesis`, or founds it.
 fn create_data_dir(
     dir: &Path,
-    (node, incarnation): (NodeId, Incarnation),
+    node: NodeId,
+    incarnation: Incarnation,
     genesis: &SharedConfig,
     mut restored: Option<Machine>,
     joins: bool,

@@ -17,7 +17,7 @@ pub mod settings;
 pub mod token_key;
 
 pub use data_dir::open::verify_data_dir;
-pub use first_start::OtherClusterError;
+pub use first_start::{OtherClusterError, rehearse_restore};
 pub use join::{JoinError, read_invitation};
 pub use peer_silence_metric::SILENCE_METRIC;
 pub use root_access::{RootAccess, RootError};

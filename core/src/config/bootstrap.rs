@@ -226,15 +226,15 @@ pub enum BootstrapObstacle {
     MemberList,
     /// The member has agreed to other founders, or to another data directory of this server.
     #[error(
-        "it has agreed to start with other data directories: if no member serves, stop all of them, empty \
-         all their data directories and start them again"
+        "it has agreed to start with other data directories: if no member serves, stop all of them, keep a \
+         copy of their data, empty all their data directories and start them again"
     )]
     Disagrees,
     /// This server has agreed to another data directory of the member.
     #[error(
         "its data directory was {expected} when this server agreed to start with it, and is {found}: restore \
-         that one; or, if no member serves, stop all of them, empty all their data directories and start \
-         them again"
+         that one; or, if no member serves, stop all of them, keep a copy of their data, empty all their data \
+         directories and start them again"
     )]
     Incarnation {
         /// The data directory that was agreed to.
@@ -270,7 +270,7 @@ pub enum BootstrapStep {
 #[derive(Clone, Copy, Debug, Eq, PartialEq, thiserror::Error)]
 #[error(
     "this data directory has agreed to start with another list of `[members]`: restore that list; or, if no \
-     member serves, empty the data directories of all of them"
+     member serves, keep a copy of their data, and empty the data directories of all of them"
 )]
 pub struct MemberListMismatch;
 

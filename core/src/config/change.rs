@@ -4,7 +4,7 @@ use super::{
     Access, AdmissionRules, ConfigVersion, Enforcement, GroupChange, KeyHash, Member, Membership,
     PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Verb, Zone, codec,
 };
-use crate::base::ids::{ChangeId, NodeId, Slot, ZoneId};
+use crate::base::ids::{ChangeId, Fence, NodeId, Slot};
 use crate::base::limits::{
     CONFIG_BYTES_MAX, CONFIG_HISTORY_BYTES, CONFIG_HISTORY_MAX, INVITES_MAX, ZONES_MAX,
 };
@@ -132,6 +132,8 @@ pub enum Change {
     Retention(Retention),
     /// Change the directory of groups.
     Group(GroupChange),
+    /// Remove the closed zone with this name. Its author has found it empty, and with no higher fence.
+    RemoveZone(String, Fence),
 }
 
 impl Change {
@@ -167,6 +169,7 @@ impl Change {
             | Self::Access { .. }
             | Self::Rate { .. }
             | Self::Retention(_)
+            | Self::RemoveZone(..)
             | Self::Group(_) => false,
         }
     }
@@ -174,6 +177,7 @@ impl Change {
     /// Whether this may change what a user may do, also by a copy from home.
     pub(crate) const fn affects_rights(&self) -> bool {
         self.is_of_rights()
+            || matches!(self, Self::RemoveZone(..))
             || matches!(self, Self::Group(GroupChange::Copy { step, .. }) if step.is_of_rights())
     }
 
@@ -182,7 +186,7 @@ impl Change {
         self.is_of_rights()
             || matches!(
                 self,
-                Self::Zone { .. } | Self::Access { .. } | Self::Rate { .. }
+                Self::Zone { .. } | Self::Access { .. } | Self::Rate { .. } | Self::RemoveZone(..)
             )
     }
 }
@@ -369,7 +373,10 @@ impl SharedConfig {
             return Err(Refused::Moved { now });
         }
         let mut next = self.clone();
-        next.apply_change((at, stamp), change)?;
+        match self.frozen_until.is_some() && *change == Change::end_of_freeze() {
+            true => next.frozen_until = None,
+            false => next.apply_change((at, stamp), change)?,
+        }
         if admission == AdmissionRules::Strict {
             next.apply_strict_admission(self, change)?;
         }
@@ -414,6 +421,7 @@ impl SharedConfig {
             ..self.policy.clone()
         };
         let inherited = Self {
+            frozen_until: self.frozen_until,
             policy: policy.clone(),
             directory: self.directory.clone(),
             ..genesis.with_users_and_zones_of(self)
@@ -495,6 +503,7 @@ impl SharedConfig {
         match change {
             Change::Member(member) => self.update_member(member),
             Change::Zone { name, quota } => self.create_or_update_zone(name, *quota),
+            Change::RemoveZone(name, fence) => self.remove_zone(name, *fence),
             Change::Policy(policy) => self.set_policy(policy),
             Change::Add(member) => {
                 self.add_non_voting_member(member, PlannedRole::Become(member.role))
@@ -661,8 +670,7 @@ impl SharedConfig {
             name: name.into(),
             quota,
         };
-        let last = self.zones.last_key_value().map_or(0, |(id, _)| id.get());
-        let id = self.zone_named(name).unwrap_or(ZoneId::new(last + 1));
+        let id = self.zone_named(name).unwrap_or_else(|| self.next_zone_id());
         if self.zones.len() >= ZONES_MAX && !self.zones.contains_key(&id) {
             return Err(ChangeConflict::Zones);
         }

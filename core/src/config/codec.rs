@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory  extension
+//!           removed-zones  key-warnings  frozen-until
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -11,14 +12,16 @@
 //! ```
 //!
 //! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, version 4
-//! with the used invitations, version 5 with the retention, and version 6 with the directory. The hash of
+//! with the used invitations, version 5 with the retention, version 6 with the directory, and version 7 with
+//! its extension. The hash of
 //! a configuration covers the body. If there are restrictions or rights, it also covers `closed` and
-//! `rates`. It covers the rights, the used invitations, the directory and its extension, if there are any,
-//! and a retention that is not the default.
+//! `rates`. It covers the rights, the used invitations, the directory, its extension, the removed zones
+//! and the freeze, if there are any, and a retention that is not the default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
 
+use super::groups::RemovedZones;
 use super::rights::check_user_name;
 use super::shared::{check_location, check_member_texts, check_members, check_zone_name};
 use super::{
@@ -48,7 +51,9 @@ const VERSION_USED_INVITES: u8 = 4;
 const VERSION_RETENTION: u8 = 5;
 /// The version without the extension of the directory.
 const VERSION_GROUPS: u8 = 6;
-const VERSION: u8 = 7;
+/// The version without removed zones, the warning times of API keys, and the freeze of a restore.
+const VERSION_EXTENSION: u8 = 7;
+const VERSION: u8 = 8;
 
 /// Why bytes are not a valid configuration.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -57,7 +62,7 @@ pub enum FormError {
     #[error("the configuration cannot be read")]
     Form,
     /// A newer Tenure wrote the configuration.
-    #[error("configuration version {found}; this server supports 1 to 7")]
+    #[error("configuration version {found}; this server supports 1 to 8")]
     Version {
         /// The version read.
         found: u8,
@@ -113,6 +118,10 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
     if let Some(extension) = &shared.directory.extension {
         body.extend(serialize(extension));
     }
+    if shared.directory.removed != RemovedZones::default() {
+        body.extend(serialize(&shared.directory.removed));
+    }
+    body.extend(shared.frozen_until.iter().flat_map(serialize));
     body
 }
 
@@ -193,8 +202,13 @@ impl SharedConfig {
         if version >= VERSION_GROUPS {
             bytes.extend(serialize(&self.directory));
         }
-        if version == VERSION {
+        if version >= VERSION_EXTENSION {
             bytes.extend(serialize(&self.directory.extension));
+        }
+        if version >= VERSION {
+            bytes.extend(serialize(&self.directory.removed));
+            bytes.extend(serialize(&self.rights.key_warnings()));
+            bytes.extend(serialize(&self.frozen_until));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -217,12 +231,17 @@ impl SharedConfig {
         let ((_, cluster, genesis, body, leaving, history), rest) = decode_prefix::<Owned>(bytes)?;
         type HeldBack = (Vec<(ZoneId, Access)>, Vec<(ZoneId, NonZeroU32)>);
         let ((closed, rates), rest): (HeldBack, _) = decode_since(VERSION_HELD_BACK, found, rest)?;
-        let (rights, rest) = decode_since(VERSION_USERS, found, rest)?;
+        let (mut rights, rest): (Rights, _) = decode_since(VERSION_USERS, found, rest)?;
         let (used_invites, rest) = decode_since(VERSION_USED_INVITES, found, rest)?;
         let (retention, rest) = decode_since(VERSION_RETENTION, found, rest)?;
         let (mut directory, rest): (Directory, _) = decode_since(VERSION_GROUPS, found, rest)?;
-        let (extension, rest) = decode_since(VERSION, found, rest)?;
+        let (extension, rest) = decode_since(VERSION_EXTENSION, found, rest)?;
         directory.extension = extension;
+        let (removed, rest) = decode_since(VERSION, found, rest)?;
+        directory.removed = removed;
+        let (key_warnings, rest): (Vec<_>, _) = decode_since(VERSION, found, rest)?;
+        rights.set_key_warnings(&key_warnings);
+        let (frozen_until, rest) = decode_since(VERSION, found, rest)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -247,6 +266,7 @@ impl SharedConfig {
             used_invites,
             draining: body.draining.into_iter().collect(),
             restricted: closed,
+            frozen_until,
             rates,
             rights,
             retention,
@@ -266,8 +286,15 @@ impl SharedConfig {
     /// The lowest version that can express this configuration, so that older servers can read it as
     /// long as possible.
     fn format_version(&self) -> u8 {
-        if self.directory.is_upgraded() {
+        let has_short_key = self.rights.key_warnings().iter().any(Option::is_some);
+        if has_short_key
+            || self.frozen_until.is_some()
+            || self.directory.removed != RemovedZones::default()
+        {
             return VERSION;
+        }
+        if self.directory.is_upgraded() {
+            return VERSION_EXTENSION;
         }
         let mut made = self.history.iter().map(|past| &past.change);
         let is_of_groups = |change: &Change| matches!(change, Change::Group(_));
@@ -367,7 +394,7 @@ impl Change {
             | Self::Add(member)
             | Self::Replace { new: member, .. }
             | Self::Join { member, .. } => check_member_texts(member),
-            Self::Zone { name, .. } => check_zone_name(name),
+            Self::Zone { name, .. } | Self::RemoveZone(name, _) => check_zone_name(name),
             Self::Policy(policy) => check_location(&policy.leader_location),
             Self::Invite { ttl_ms, .. } if *ttl_ms > INVITE_MS_MAX => {
                 Err("an invitation can last for at most a week")

@@ -104,6 +104,7 @@ pub struct SharedConfig {
     /// How many claims and sessions a zone may begin per second at each server. All others have no
     /// limit.
     pub(super) rates: BTreeMap<ZoneId, NonZeroU32>,
+    pub(super) frozen_until: Option<ClusterTime>,
     /// Users with their rights.
     pub(super) rights: Rights,
     pub(super) retention: Retention,
@@ -230,8 +231,8 @@ impl SharedConfig {
         zone.map_or_else(Quota::default, |zone| zone.quota)
     }
 
-    /// What the clients of a zone may begin.
-    pub fn access(&self, zone: ZoneId) -> Access {
+    /// The state that a zone has apart from the freeze of a restore.
+    pub(super) fn configured_access(&self, zone: ZoneId) -> Access {
         self.restricted.get(&zone).copied().unwrap_or_default()
     }
 

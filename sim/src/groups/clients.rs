@@ -2,9 +2,13 @@
 
 mod after_pause;
 mod environments;
+mod lost_leases;
+mod zone_removal;
 
 pub(super) use after_pause::claim_at_pauses;
 pub(super) use environments::share_environments;
+pub(super) use lost_leases::outlive_restores;
+pub(super) use zone_removal::recreate_zone;
 
 use super::LOAD_END;
 use super::checks::{GrantValidity, Lock};

@@ -11,10 +11,8 @@ use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, ServerGroupId};
-use tenure_core::config::{
-    Change, GroupChange, GroupStage, HomeRestore, ServerGroup, SharedConfig,
-};
-use tenure_core::groups;
+use tenure_core::config::{ConfigAt, GroupStage, ServerGroup, SharedConfig};
+use tenure_core::groups::{self, RestoreAttempt, RestoreRefusal};
 use tenure_core::machine::{Machine, RestoreTimes};
 
 /// After this time an operator stops the servers of a silent group for good, and forgets it.
@@ -42,10 +40,43 @@ const LOSS_PHASES: [MovePhase; 9] = [
 ];
 
 struct Backup {
-    machine: Machine,
+    file: SnapshotFile,
+    config: ConfigAt,
     taken: Duration,
     /// The true time of `taken`.
     requested_at: Nanos,
+}
+
+impl Backup {
+    /// Runs the restore of a real server. `None` if the operator stops it, because it waits too long.
+    async fn restore(
+        &self,
+        host: &Host,
+        attempt: &mut RestoreAttempt,
+        genesis: &SharedConfig,
+    ) -> Option<Result<Machine, String>> {
+        let build = |groups| {
+            let world = host.sim.world();
+            let times = RestoreTimes {
+                taken: self.taken,
+                now: world.date(),
+                freeze: world.restore_freeze,
+            };
+            let saved = self.file.restore(world.limits.machine);
+            let restored = match groups {
+                Some(shared) => saved.into_restored_group(&shared, genesis, times),
+                None => saved.into_restored_cluster(genesis, times),
+            };
+            Ok(restored.expect("the clock is right"))
+        };
+        let restore = attempt.run::<RestoreRefusal>(host, genesis, build);
+        let result = groups::timeout(host, SILENCE_TIMEOUT, restore).await?;
+        let refusal = result.as_ref().err();
+        host.sim
+            .world()
+            .record(host.process.0, || format!("restore: {refusal:?}"));
+        Some(result.map_err(|it| it.to_string()))
+    }
 }
 
 impl GroupWorld {
@@ -190,7 +221,7 @@ async fn back_up_cluster(sim: &Simulation, cluster: ClusterId) -> Option<Backup>
 }
 
 async fn lose_and_restore(sim: Simulation, backup: Backup) {
-    let shared = backup.machine.shared_config();
+    let shared = &backup.config.0;
     let is_home = shared.directory().is_home();
     let has_other_group = !sim.world().servers_of_other_groups().is_empty();
     let can_join = has_other_group && !shared.directory().is_empty();
@@ -204,30 +235,22 @@ async fn lose_and_restore(sim: Simulation, backup: Backup) {
     let genesis = SharedConfig::genesis(cluster, vec![member]).expect("one voter is a cluster");
     let host = Host::of(&sim, address_of(&genesis.members()[0]));
     let restored = match is_home {
-        true => restore_home(&host, &backup.machine).await,
-        false if restore_group(&host, &backup.machine, &genesis).await => {
-            Some(shared.for_restored_group(cluster))
-        }
-        false => return,
+        true => restore_home(&host, &backup, &genesis).await,
+        false => restore_group(&host, &backup, &genesis).await,
+    };
+    let Some(mut machine) = restored else {
+        return;
     };
     let mut world = sim.world();
     // A restore of home may have forgotten the group meanwhile.
     if world.checks.is_lost(cluster) {
         return;
     }
-    let (taken, now) = (backup.taken, world.date());
-    let times = RestoreTimes { taken, now };
     // A home that is restored alone lacks the zones that had moved.
-    let kept_until = restored.as_ref().map_or(0, |_| backup.requested_at);
+    let is_alone = machine.shared_config().home_cluster() == cluster;
+    let kept_until = if is_alone { 0 } else { backup.requested_at };
     world.checks.restores.insert(cluster, kept_until);
-    let machine = match restored {
-        Some(shared) => backup.machine.into_restored_group(shared, &genesis, times),
-        None => backup.machine.into_restored_cluster(&genesis, times),
-    };
-    let (server, mut machine) = (
-        address_of(&genesis.members()[0]),
-        machine.expect("the clock is right"),
-    );
+    let server = address_of(&genesis.members()[0]);
     world.servers[server].disk = MemoryDisk::with_snapshot(SnapshotFile::of(&mut machine));
     world.assign_servers(&genesis);
     world.home = if is_home { cluster } else { world.home };
@@ -244,23 +267,22 @@ async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
     let requested_at = sim.now();
     let id = sim.make_snapshot(server).await?;
     let world = sim.world();
-    let machine = world.servers[server]
-        .disk
-        .snapshot(id)?
-        .restore(world.limits.machine);
+    let file = world.servers[server].disk.snapshot(id)?;
+    let machine = file.restore(world.limits.machine);
     Some(Backup {
-        machine,
+        file,
+        config: (machine.shared_config().clone(), machine.stamp()),
         taken,
         requested_at,
     })
 }
 
-/// Starts the restore again with other flags, as its messages advise. `None` if no other group is left that
-/// could name all owners, so that home is restored alone.
-async fn restore_home(host: &Host, backup: &Machine) -> Option<SharedConfig> {
+/// Starts the restore again with other flags, as its messages advise. Home is restored alone if no other
+/// group is left that could name all owners.
+async fn restore_home(host: &Host, backup: &Backup, genesis: &SharedConfig) -> Option<Machine> {
     let sim = &host.sim;
-    let config = (backup.shared_config().clone(), backup.stamp());
-    let (mut flags, mut needs_group) = (RestoreFlags::default(), false);
+    let mut flags = RestoreFlags::default();
+    let mut needs_group = false;
     loop {
         flags.join.retain(|it| !sim.world().checks.is_lost(*it));
         if (needs_group || flags.join.is_empty()) && !flags.join_further_group(sim) {
@@ -268,22 +290,15 @@ async fn restore_home(host: &Host, backup: &Machine) -> Option<SharedConfig> {
             clusters
                 .into_iter()
                 .for_each(|it| sim.world().stop_for_good(it));
-            return None;
+            let mut alone = RestoreAttempt::new(backup.config.clone(), &[], &[], true);
+            return backup.restore(host, &mut alone, genesis).await?.ok();
         }
         needs_group = false;
-        let mut restore = HomeRestore::new(config.clone(), flags.forget.clone());
         let join = Vec::from_iter(flags.join.iter().map(|it| any_address_of(sim, *it)));
-        let result = groups::timeout(
-            host,
-            SILENCE_TIMEOUT,
-            groups::restore_home(host, &mut restore, &join),
-        )
-        .await;
-        let refusal = result.as_ref().and_then(|it| it.as_ref().err());
-        sim.world()
-            .record(host.process.0, || format!("restore of home: {refusal:?}"));
+        let mut restore = RestoreAttempt::new(backup.config.clone(), &join, &flags.forget, false);
+        let result = backup.restore(host, &mut restore, genesis).await;
         match result {
-            Some(Ok(restored)) if !flags.join_missed_groups(sim, &restored) => {
+            Some(Ok(restored)) if !flags.join_missed_groups(sim, restored.shared_config()) => {
                 return Some(restored);
             }
             Some(Ok(_)) => {}
@@ -367,56 +382,46 @@ impl RestoreFlags {
     }
 }
 
-/// Returns false if home refuses the backup. It may only if the group is forgotten, or unknown to it.
-async fn restore_group(host: &Host, backup: &Machine, genesis: &SharedConfig) -> bool {
+/// `None` if home refuses the backup. It may only if the group is forgotten, or unknown to it.
+async fn restore_group(host: &Host, backup: &Backup, genesis: &SharedConfig) -> Option<Machine> {
     let sim = &host.sim;
-    let config = (backup.shared_config().clone(), backup.stamp());
-    let id = config.0.directory().own_group();
+    let id = backup.config.0.directory().own_group();
     let patience_end = sim.now() + 3 * SECOND;
     loop {
         let home = sim.world().home;
         let join = sim.world().addresses_of(home);
-        let register = groups::register_restored_group(host, &config, genesis, &join);
-        let result = groups::timeout(host, SILENCE_TIMEOUT, register).await;
-        sim.world()
-            .record(host.process.0, || format!("restore: {result:?}"));
-        match result {
-            Some(Ok(())) => return true,
-            Some(Err(reason)) if reason.contains("another cluster") => return false, // home is restored alone
-            Some(Err(reason)) if reason.contains("before the group") => return false,
+        let mut restore = RestoreAttempt::new(backup.config.clone(), &join, &[], false);
+        match backup.restore(host, &mut restore, genesis).await {
+            Some(Ok(restored)) => return Some(restored),
+            Some(Err(reason)) if reason.contains("another cluster") => return None, // home is restored alone
+            Some(Err(reason)) if reason.contains("before the group") => return None,
             Some(Err(reason)) if reason.contains("before the zone") => {
                 let stage = sim.read_home().await.1.0.directory().stage_of(id);
                 let property = "home accepts the backup of a group";
                 sim.world()
                     .errors
                     .check(stage == GroupStage::Forgotten, property, || reason);
-                return false;
+                return None;
             }
             Some(Err(reason))
                 if reason.contains("tenure group forget") && sim.now() > patience_end =>
             {
-                let forget_target = |home: &SharedConfig| {
-                    let running = home
-                        .directory()
-                        .running_move()
-                        .filter(|it| it.source() == id)?;
-                    forget_group(sim, home, running.plan().target).map(Change::Group)
-                };
-                sim.change_home(forget_target).await;
+                forget_target_of(sim, id).await;
             }
             Some(Err(_)) | None => sim.sleep(100 * MS).await,
         }
     }
 }
 
-fn forget_group(sim: &Simulation, home: &SharedConfig, id: ServerGroupId) -> Option<GroupChange> {
-    let group = home
-        .directory()
-        .groups()
-        .get(&id)
-        .filter(|it| !it.servers().is_empty())?;
-    let mut world = sim.world();
-    world.stop_for_good(group.cluster());
-    world.marks.hit(Mark::GroupForgotten);
-    Some(GroupChange::Forget(id))
+/// Gives up the target of a running move from the group `source`.
+async fn forget_target_of(sim: &Simulation, source: ServerGroupId) {
+    let (_, (home, _)) = sim.read_home().await;
+    let directory = home.directory();
+    if let Some(running) = directory.running_move().filter(|it| it.source() == source) {
+        let target = running.plan().target;
+        let cluster = directory.groups()[&target].cluster();
+        sim.world().stop_for_good(cluster);
+        sim.world().marks.hit(Mark::GroupForgotten);
+        sim.try_to_forget(target).await;
+    }
 }

@@ -161,6 +161,7 @@ fn home_is_not_restored_through_a_group_that_has_had_no_copy() {
     groups.add_group("perth", 1);
     groups.move_zones("shop", "perth");
     groups.fence_of_new_lock(HOME, "shop", "moved");
+    let key = groups.operate(HOME, "user add ann --admin").0;
     // The founders of oslo learn of their zone one by one, so they have no leader while home runs.
     let oslo = groups.add_group("oslo", 2);
     oslo.clone().for_each(|it| groups.servers[it].kill());
@@ -181,6 +182,7 @@ fn home_is_not_restored_through_a_group_that_has_had_no_copy() {
         groups.restore(HOME, &backup, &join),
         "add a server of another group to --join",
     );
+    groups.assert_waits_for_first_copy(oslo.start, key.trim());
     // Only this address leads to perth.
     groups.servers[1].kill();
     groups.servers[HOME] = groups.restore(HOME, &backup, &format!("{join},{}", groups.http(1)));
@@ -383,4 +385,115 @@ fn no_group_is_forgotten_while_a_server_runs_without_a_majority_or_waits_for_zon
         let reason = format!("a server of group {name} runs at {}", groups.http(server));
         assert!(refusal.contains(&reason), "{refusal}");
     }
+}
+
+#[test]
+fn a_group_stops_beside_a_home_from_before_the_first_group_and_that_can_be_undone() {
+    let mut groups = Groups::home_only(&[]);
+    let backup = groups.save_backup(HOME);
+    groups.add_group("perth", 1);
+    groups.move_zones("default", "perth");
+    groups.fence_of_new_lock(1, "default", "held");
+    groups.servers[HOME].kill();
+    groups.servers[HOME] = groups.restore(HOME, &backup, "");
+    assert_eq!(groups.servers[1].wait_for_exit(PATIENCE).code(), Some(78));
+    assert!(
+        groups.servers[1]
+            .output()
+            .contains("remove the file `superseded`")
+    );
+    assert!(
+        groups.servers[HOME]
+            .output()
+            .contains("without --freeze: a lock can get two holders")
+    );
+
+    let data = groups.data(1);
+    let save = format!("snapshot save {0}.backup --data {0}", data.display());
+    let saved = groups
+        .command(tenure(), 1, &save)
+        .output()
+        .expect("it runs");
+    assert!(text(&saved.stdout).contains("grants 1"), "{saved:?}");
+    groups.servers[HOME].kill();
+    std::fs::remove_file(data.join("superseded")).expect("it is there");
+    groups.restart(1);
+    groups.servers[HOME] = groups.restore(HOME, &backup, &format!("--join {}", groups.http(1)));
+    groups.wait_until_ready(HOME);
+    assert_eq!(groups.lock_names("default"), ["held"]);
+}
+
+#[test]
+fn a_freeze_covers_new_zones_and_outlasts_a_restart_and_a_move() {
+    let mut groups = Groups::home_only(&[]);
+    let backup = groups.save_backup(HOME);
+    groups.servers[HOME].kill();
+    groups.servers[HOME] = groups.restore(HOME, &backup, "--freeze 30d");
+    groups.wait_until_ready(HOME);
+    groups.restart(HOME);
+    groups.wait_until_ready(HOME);
+    groups.operate(HOME, "zone add shop");
+    groups.operate(HOME, "zone shop state=draining");
+    groups.assert_zone_stays("shop", "wait until its freeze ends");
+    let warning = groups.operate(HOME, "zone shop state=open").1;
+    assert!(warning.contains("freeze of a restore goes on"), "{warning}");
+    for wrong in ["freeze=on", "freeze=1h", "freeze=off&members_min=1"] {
+        let answer = groups.send(HOME, &format!("PATCH /v1/config?{wrong}"), &[]);
+        assert_eq!(answer.status, 400, "{wrong}");
+    }
+    groups.add_group("perth", 1);
+    groups.move_zones("shop", "perth");
+    assert!(groups.lock_names("shop").is_empty());
+    let refusal = groups.send(1, "POST /v1/zones/shop/locks/a", &[]);
+    assert_eq!(refusal.json()["code"], "zone-closed");
+    let shown = groups.operate(1, "config show").0;
+    assert!(shown.contains("\nfreeze "), "{shown}");
+    groups.operate(1, "config set freeze=off");
+    groups.operate(1, "config set freeze=off");
+    groups.fence_of_new_lock(HOME, "shop", "a");
+}
+
+#[test]
+fn a_freeze_ends_by_itself() {
+    let mut groups = Groups::home_only(&[]);
+    let backup = groups.save_backup(HOME);
+    groups.servers[HOME].kill();
+    let lost_at = Instant::now();
+    groups.servers[HOME] = groups.restore(HOME, &backup, "--freeze 2s");
+    groups.fence_of_new_lock(HOME, "default", "a");
+    assert!(lost_at.elapsed() >= Duration::from_secs(2));
+}
+
+#[test]
+fn a_rehearsal_checks_the_key_and_replaces_nothing() {
+    let mut groups = Groups::start(&[], 1);
+    groups.fence_of_new_lock(1, "shop", "saved");
+    let backup = groups.save_backup(1);
+    groups.servers[1].kill();
+    let scratch = tempfile::tempdir().expect("there is room");
+    let rehearse = |key: &Path| {
+        let words = format!(
+            "snapshot rehearse {} --token-key {}",
+            backup.display(),
+            key.display()
+        );
+        let mut command = groups.command(tenure(), HOME, &words);
+        command
+            .env("TMPDIR", scratch.path())
+            .output()
+            .expect("it runs")
+    };
+    let done = rehearse(&groups.data(HOME).join("token.key"));
+    assert!(
+        done.status.success() && text(&done.stdout).contains("grants 1"),
+        "{done:?}"
+    );
+    let other_key = groups.folder.path().join("other.key");
+    groups.operate(HOME, &format!("token-key {}", other_key.display()));
+    let refused = rehearse(&other_key);
+    assert_eq!(refused.status.code(), Some(1));
+    assert!(text(&refused.stderr).contains("not that of the backup"));
+    std::fs::remove_dir(scratch.path()).expect("nothing is left in it");
+    groups.restart(1);
+    groups.fence_of_new_lock(HOME, "shop", "later");
 }

@@ -43,6 +43,10 @@ pub(crate) struct ServeArgs {
     /// Create a new cluster from a backup of `tenure snapshot save`, with this server as its first member. Stop the old cluster first.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["dev", "bootstrap"])]
     pub(crate) restore: Option<PathBuf>,
+    /// With --restore: grant nothing for this time, while leases of the lost cluster may still run. Give the longest ttl in use.
+    #[arg(long, value_name = "TIME", value_parser = parse_duration, requires = "restore",
+          conflicts_with_all = ["dev", "bootstrap", "invite", "token_file", "location"])]
+    pub(crate) freeze: Option<Duration>,
     /// Restore the backup of a group as a cluster without groups. All other groups must be stopped for good.
     #[arg(long, requires = "restore", conflicts_with_all = ["dev", "bootstrap", "join", "invite", "token_file", "location"], hide_short_help = true)]
     pub(crate) alone: bool,
@@ -137,6 +141,10 @@ mod tests {
             ("--join h:1 --location l", &[listen]),
             ("--location l", &[]),
             ("--invite i", &[]),
+            ("--restore f --freeze 30d", &[config, listen]),
+            ("--freeze 1h", &[]),
+            ("--bootstrap --freeze 1h", &[]),
+            ("--join h:1 --invite i --freeze 1h", &[]),
             ("--token-file f", &[]),
             ("--advertise h", &[listen]),
             ("--names h", &[listen]),

@@ -186,6 +186,7 @@ fn cluster_source(serve: &ServeArgs) -> Result<ClusterSource, Exit> {
             join: serve.join.iter().map(Address::to_string).collect(),
             is_alone: serve.alone,
             forget: serve.forget.clone(),
+            freeze: serve.freeze.unwrap_or_default(),
         }));
     }
     if serve.join.is_empty() {

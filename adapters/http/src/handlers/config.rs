@@ -28,12 +28,12 @@ use tenure_rt::clock::millis;
 pub(crate) mod change;
 
 requests! {
-    PolicyParams { members_min, leader_location, rights, history_age, history_size, by }
+    PolicyParams { members_min, leader_location, rights, history_age, history_size, freeze, by }
 }
 
 documents! {
     /// The configuration that all servers have in common.
-    struct ConfigBody<'a> of(shared: &'a SharedConfig, used: &[ZoneUsage]) {
+    struct ConfigBody<'a> of(shared: &'a SharedConfig, used: &[ZoneUsage], now: ClusterTime) {
         cluster: String = shared.cluster().to_string(),
         /// The number of the last change, which is also the `ETag`.
         change: u64 = shared.version().change.get(),
@@ -51,6 +51,8 @@ documents! {
         history_age_ms: u64 = shared.retention().age_ms,
         /// The most bytes of history that each server keeps.
         history_size: u64 = shared.retention().bytes,
+        /// How long the freeze of a restore still lasts.
+        freeze_ms?: Option<u64> = shared.frozen_until().map(|until| millis(until.since(now))),
     }
 
     /// A member of the cluster.
@@ -201,6 +203,9 @@ pub(crate) enum ChangeBody<'a> {
     },
     Allow(RuleBody<'a>),
     Disallow(RuleBody<'a>),
+    RemoveZone {
+        name: &'a str,
+    },
     RemoveUser {
         user: &'a str,
     },
@@ -273,10 +278,7 @@ impl<'a> ChangeBody<'a> {
                 ttl_ms: *ttl_ms,
             },
             Change::Uninvite { secret_hash: _ } => Self::Uninvite {},
-            Change::Join {
-                secret_hash: _,
-                member,
-            } => Self::Join(MemberBody::of(member)),
+            Change::Join { member, .. } => Self::Join(MemberBody::of(member)),
             Change::Approve { node } => Self::Approve { id: node.get() },
             Change::Epoch(next) => Self::Epoch {
                 epoch: next.epoch().get(),
@@ -305,6 +307,7 @@ impl<'a> ChangeBody<'a> {
             },
             Change::Allow(rule) => Self::Allow(RuleBody::of(shared, rule)),
             Change::Disallow(rule) => Self::Disallow(RuleBody::of(shared, rule)),
+            Change::RemoveZone(name, _) => Self::RemoveZone { name },
             Change::RemoveUser(user) => Self::RemoveUser { user },
             Change::Group(change) => Self::Groups(change.summary()),
             Change::Retention(retention) => Self::History {
@@ -322,9 +325,12 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResul
         .await?
     {
         Reply::Config {
-            shared, slot, used, ..
+            shared,
+            slot,
+            used,
+            stamp,
         } => {
-            let body = ConfigBody::of(&shared, &used);
+            let body = ConfigBody::of(&shared, &used, stamp);
             Ok(add_header_if_stale(
                 response_with_version_etag(shared.version(), slot, &body),
                 is_stale,
@@ -365,20 +371,21 @@ fn find_member_without_tls(shared: &SharedConfig) -> Option<&Member> {
 
 /// Changes the settings for the whole cluster.
 pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -> HandlerResult {
-    let (members_min, location) = (fields.members_min, fields.leader_location);
-    let (age, size) = (fields.history_age, fields.history_size);
+    let members_min = fields.members_min;
+    let location = fields.leader_location;
+    let age = fields.history_age;
+    let size = fields.history_size;
+    let has_policy = members_min.is_some() || location.is_some() || fields.rights.is_some();
+    if fields.freeze.is_some() {
+        reject_other_fields("freeze", &[has_policy, age.is_some(), size.is_some()])?;
+    }
     if age.is_some() || size.is_some() {
         let name = if age.is_some() {
             "history_age"
         } else {
             "history_size"
         };
-        let others = [
-            members_min.is_some(),
-            location.is_some(),
-            fields.rights.is_some(),
-        ];
-        reject_other_fields(name, &others)?;
+        reject_other_fields(name, &[has_policy])?;
         let change = |shared: &SharedConfig| {
             let retention = Retention {
                 age_ms: age.map_or(shared.retention().age_ms, ParsedDuration::as_ms),
@@ -397,6 +404,9 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
         return context.change_and_respond(fields.by, change).await;
     }
     let change = |shared: &SharedConfig| {
+        if fields.freeze.is_some() && shared.frozen_until().is_some() {
+            return Ok(Change::end_of_freeze());
+        }
         let mut policy = shared.policy().clone();
         policy.members_min = members_min.unwrap_or(policy.members_min);
         policy.leader_location = location.clone().unwrap_or(policy.leader_location);

@@ -3,10 +3,12 @@
 use crate::context::Context;
 use crate::context::field_warnings::add_warnings;
 use crate::handlers::config::change::reject_other_fields;
-use crate::request::params::requests;
+use crate::handlers::groups::group_problem;
+use crate::request::params::{ChangeParams, requests};
 use crate::response::problem::{HandlerResult, Problem};
 use tenure_core::base::ids::ServerGroupId;
 use tenure_core::config::{Access, Change, GroupChange, GroupStage, Quota, SharedConfig};
+use tenure_core::groups::{GroupError, plan_zone_removal};
 
 requests! {
     ZoneParams { locks, tickets, sessions, state, rate, zone_group, by }
@@ -64,15 +66,35 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
         Ok(Change::Zone { name, quota })
     };
     let response = context.change_and_respond(fields.by, change).await;
-    let warnings = fields
-        .zone_group
-        .and_then(|_| frozen_zone_warning(context.config().shared(), &name));
+    let warnings = (fields.zone_group.is_some() || state == Some(Access::Open))
+        .then(|| frozen_zone_warning(context.config().shared(), &name, state.is_none()))
+        .flatten();
     add_warnings(response, Vec::from_iter(warnings)).await
 }
 
-/// A zone of a forgotten group begins frozen in its new one.
-fn frozen_zone_warning(shared: &SharedConfig, name: &str) -> Option<String> {
-    (shared.access(shared.zone_named(name)?) == Access::Frozen).then(|| format!(
+/// Removes a zone that is closed and empty.
+pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
+    let name = context.path_name()?;
+    let (checked, ..) = context.read_config(false).await?;
+    if checked.zone_named(&name).is_none() {
+        return Err(Problem::unknown_zone(&name));
+    }
+    let removal = plan_zone_removal(context.state(), &checked, &name).await;
+    let changed = "the configuration has changed meanwhile: try again";
+    let change = |shared: &SharedConfig| match shared.version() == checked.version() {
+        true => removal.clone().map_err(group_problem),
+        false => Err(group_problem(GroupError::Unavailable(changed.into()))),
+    };
+    context.change_and_respond(fields.by, change).await
+}
+
+/// A zone of a forgotten group begins frozen in its new one. No state ends the freeze of a restore.
+fn frozen_zone_warning(shared: &SharedConfig, name: &str, is_new: bool) -> Option<String> {
+    let zone = shared.zone_named(name)?;
+    if shared.frozen_until().is_some() && shared.directory().owns(zone) {
+        return Some("the freeze of a restore goes on: see `tenure config show`".to_owned());
+    }
+    (is_new && shared.access(zone) == Access::Frozen).then(|| format!(
         "zone {name} is frozen, since clients may still hold locks of its earlier group: wait for their longest ttl, stop the holders of static locks and long bookings, and then run `tenure zone {name} state=open`"
     ))
 }

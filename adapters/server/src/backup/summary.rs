@@ -103,7 +103,7 @@ impl Backup {
     }
 
     /// What is lost because the new cluster has the token keys `secrets`.
-    pub(super) fn token_key_change_warning(&self, secrets: &Secrets) -> Option<String> {
+    pub fn token_key_change_warning(&self, secrets: &Secrets) -> Option<String> {
         let cause = match self.header.token_key {
             Some(mark)
                 if secrets

@@ -31,7 +31,7 @@ pub(crate) fn load(dir: &Path) -> io::Result<Option<MovedCopy>> {
     let damaged = || {
         let path = path.display();
         io::Error::other(format!(
-            "{path} is damaged: empty the data directory, and replace this server"
+            "{path} is damaged: keep a copy of the data, empty the data directory, and replace this server"
         ))
     };
     let bytes = small_files::read_if_exists(&path)?;

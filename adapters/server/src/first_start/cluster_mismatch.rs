@@ -31,14 +31,16 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 pub enum OtherClusterError {
     /// The server has met a cluster that was restored from a backup of its own.
     #[error(
-        "{0} has the data of a cluster that a restored one has replaced, or of a forgotten group: empty the directory, and join the \
-         restored cluster. If that one is gone and has granted no locks, remove {0}/{SUPERSEDED} instead"
+        "{0} has the data of a cluster that a restored one has replaced, or of a forgotten group: save it with \
+         `tenure snapshot save FILE --data DIR`, then empty the directory, and join the restored cluster. To undo \
+         that restore, stop its servers for good, wait until its locks have ended, and remove {0}/{SUPERSEDED} instead"
     )]
     Superseded(PathBuf),
     /// The server is to join another cluster than the one whose data it has.
     #[error(
         "{dir} has the data of cluster {own}, but {address} belongs to cluster {other}: to join that one, \
-         empty the directory. To stay in the present cluster, start without the invitation"
+         save the data with `tenure snapshot save FILE --data DIR`, and empty the directory. To stay in the \
+         present cluster, start without the invitation"
     )]
     Invited {
         /// The data directory.
@@ -52,7 +54,8 @@ pub enum OtherClusterError {
     },
     /// The server is to join servers that it cannot talk to.
     #[error(
-        "{0} has data, but {1} has another token key: to join another cluster, empty the directory. If it is \
+        "{0} has data, but {1} has another token key: to join another cluster, save the data with \
+         `tenure snapshot save FILE --data DIR`, and empty the directory. If it is \
          the same cluster, the token key here is older than that of the other servers: copy their newest file"
     )]
     OtherKey(PathBuf, String),

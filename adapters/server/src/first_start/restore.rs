@@ -1,13 +1,21 @@
 //! The first state of a server that restores a backup.
 
-use super::{existing_token_key, random_bytes, single_member_config, status_reporter};
+use super::{
+    FOUNDER, create_data_dir, existing_token_key, random_bytes, random_incarnation,
+    single_member_config, status_reporter,
+};
 use crate::backup::Backup;
+use crate::data_dir::open::read_full_state;
 use crate::join;
 use crate::server::StartError;
 use crate::settings::{Restore, Settings};
-use tenure_core::config::{HomeRestore, SharedConfig};
-use tenure_core::groups;
+use std::path::Path;
+use std::time::Duration;
+use tenure_core::base::ids::{ClusterId, Seed};
+use tenure_core::config::{Member, SharedConfig};
+use tenure_core::groups::RestoreAttempt;
 use tenure_core::machine::Machine;
+use tenure_disk::DiskOpener;
 use tenure_http::client::groups::GroupNetwork;
 use tenure_rt::sync::watch;
 
@@ -23,39 +31,49 @@ pub(super) async fn restore_from_backup(
     let secrets = existing_token_key(settings)?.ok_or_else(no_key)?;
     let cluster = backup.header().cluster.successor(random_bytes()?);
     let genesis = single_member_config(cluster, &settings.member)?;
-    let (saved, time) = backup.config();
-    if how.join.is_empty() && how.forget.is_empty() {
-        if !saved.directory().is_empty() && !how.is_alone {
-            return Err(StartError::RestoreAmongGroups(format!(
-                "{} is the backup of group {}: add --join with a server of a group that runs, or, if none does, --forget or --alone (docs/GROUPS.md)",
-                how.file.display(),
-                saved.directory().name_of(saved.directory().own_group())
-            )));
-        }
-        let state = backup.into_restored_machine(&genesis, None, &secrets)?;
-        return Ok((genesis, state));
-    }
     let dialer = join::dialer_with_key(&secrets, &settings.member, settings.require_keys)?;
     let report = status_reporter(wait_reason, |status| tracing::warn!("{status}"));
     let network = GroupNetwork::new(dialer, report);
-    if saved.directory().is_home() {
-        let mut restore = HomeRestore::new((saved, time), how.forget.clone());
-        let shared = groups::restore_home(&network, &mut restore, &how.join).await;
-        let shared = shared.map_err(StartError::RestoreAmongGroups)?;
-        let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
-        groups::check_restored_home(&restore, state.shared_config())
-            .map_err(StartError::RestoreAmongGroups)?;
-        return Ok((genesis, state));
+    let mut losses = backup.restore_loss_warnings();
+    losses.extend(backup.token_key_change_warning(&secrets));
+    let mut attempt = RestoreAttempt::new(backup.config(), &how.join, &how.forget, how.is_alone);
+    let build = |groups| Ok(backup.into_restored_machine(&genesis, groups, how.freeze)?);
+    let state = attempt.run::<StartError>(&network, &genesis, build).await?;
+    for loss in losses {
+        tracing::warn!(%loss, "a backup is restored");
     }
-    if !how.forget.is_empty() {
-        let reason =
-            "--forget is for a backup of home: restore that first, and then this one with --join";
-        return Err(StartError::RestoreAmongGroups(reason.to_owned()));
+    match state.shared_config().frozen_until() {
+        Some(until) => tracing::warn!(
+            seconds = until.since(state.stamp()).as_secs(),
+            "the restored cluster grants nothing until its freeze ends: `tenure config show` has the time left"
+        ),
+        None => tracing::warn!(
+            "restored without --freeze: a lock can get two holders, since leases from after the backup may still \
+             run, for up to 30 days. Unless they have ended, stop this server, and restore again with --freeze and \
+             the longest ttl in use"
+        ),
     }
-    let shared = saved.for_restored_group(cluster);
-    let state = backup.into_restored_machine(&genesis, Some(shared), &secrets)?;
-    let registered =
-        groups::register_restored_group(&network, &(saved, time), &genesis, &how.join).await;
-    registered.map_err(StartError::RestoreAmongGroups)?;
     Ok((genesis, state))
+}
+
+/// Restores a backup into the empty directory `dir`, and reads that as a start would. No server runs, and
+/// the ID of the cluster replaces no other one.
+///
+/// # Errors
+///
+/// A real restore would fail too, or the directory has no room.
+pub fn rehearse_restore(backup: Backup, dir: &Path) -> Result<(), StartError> {
+    let genesis = single_member_config(ClusterId(random_bytes()?), &Member::default())?;
+    let state = backup.into_restored_machine(&genesis, None, Duration::ZERO)?;
+    create_data_dir(
+        dir,
+        FOUNDER,
+        random_incarnation()?,
+        &genesis,
+        Some(state),
+        false,
+    )?;
+    let seed = Seed::new(u64::from_le_bytes(random_bytes()?));
+    read_full_state(DiskOpener::begin_reading(dir)?, seed)?;
+    Ok(())
 }

@@ -11,6 +11,7 @@ use std::io;
 use std::path::PathBuf;
 use tenure_core::config::bootstrap::MemberListMismatch;
 use tenure_core::config::{ConfigError, FormError};
+use tenure_core::groups::RestoreRefusal;
 use tenure_core::wal::superblock::SuperblockError;
 use tenure_disk::DiskError;
 use tenure_rt::tls::IssueError;
@@ -71,9 +72,9 @@ pub enum StartError {
         word = crate::console::shell_quote::quote(.0.display())
     )]
     RestoreWithoutKey(PathBuf),
-    /// The other groups do not allow the restore, or must be asked. The text says what to do.
-    #[error("the backup is not restored: {0}")]
-    RestoreAmongGroups(String),
+    /// The other groups do not allow the restore, or must be asked.
+    #[error(transparent)]
+    RestoreAmongGroups(#[from] RestoreRefusal),
     /// The backup can't be restored.
     #[error(transparent)]
     Backup(#[from] BackupError),
@@ -122,8 +123,8 @@ pub enum StartError {
 fn recovery_advice(error: &DiskError) -> &'static str {
     match error {
         DiskError::FileDamaged(path) if path.ends_with(bootstrap_file::NAME) => {
-            ". If the cluster is running, replace this server: `tenure member replace`. Otherwise stop all servers, empty \
-             their data directories, and start them again"
+            ". If the cluster is running, replace this server: `tenure member replace`. Otherwise stop all servers, keep \
+             a copy of their data, empty their data directories, and start them again"
         }
         // The data is whole, and the error asks for a newer program.
         DiskError::Superblock(
@@ -133,7 +134,7 @@ fn recovery_advice(error: &DiskError) -> &'static str {
         error if error.is_damage() => {
             ". If a majority of the servers runs, replace this one: `tenure member replace`. Otherwise back up \
              the data of a remaining server with `tenure snapshot save FILE --data DIR`, and restore that or an \
-             earlier backup with `tenure serve --restore FILE`"
+             earlier backup with `tenure serve --restore FILE --freeze TIME`"
         }
         _ => "",
     }

@@ -2,6 +2,7 @@
 
 use crate::token_key;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tenure_core::base::ids::NodeId;
 use tenure_core::base::value_parsers::{Address, Invitation};
 use tenure_core::config::Config;
@@ -48,6 +49,8 @@ pub struct Restore {
     pub is_alone: bool,
     /// The groups whose servers are stopped for good, for a restore of home.
     pub forget: Vec<String>,
+    /// How long the new cluster grants nothing.
+    pub freeze: Duration,
 }
 
 /// How a server joins a cluster. At later starts it uses these addresses to find the others.

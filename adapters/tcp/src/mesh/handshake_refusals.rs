@@ -140,7 +140,7 @@ impl MeshState {
                     (true, true) => tracing::warn!("{name} at {address}: {ended}"),
                     (true, false) if is_predecessor => tracing::error!(
                         "{name} at {address} belongs to the cluster that this one was restored from, and may grant the \
-                         same locks: make sure that it has stopped, and empty its data directory"
+                         same locks: make sure that it has stopped. If this restore is only a test, stop this server instead"
                     ),
                     (true, false) => tracing::error!("{name} at {address}: {ended}"),
                     (false, _) => {}

@@ -8,7 +8,7 @@ use super::{
     Directory, DirectoryExtension, GroupChange, GroupStage, ServerChange, ServerGroup, ZoneMove,
     ZoneOwner,
 };
-use crate::base::ids::{ChangeId, ServerGroupId, ZoneId};
+use crate::base::ids::{ChangeId, Fence, ServerGroupId, ZoneId};
 use crate::base::limits::API_KEY_MS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::shared::check_zone_name;
@@ -75,6 +75,8 @@ pub enum CopyStep {
         /// How long it is still valid.
         ttl_ms: u64,
     },
+    /// Remove a zone, which has granted no higher fence.
+    RemoveZone(ZoneId, Fence),
 }
 
 /// By how much an API key may outlast that of home. The times are read at different moments.
@@ -96,6 +98,7 @@ impl CopyStep {
             | Self::Zone { .. }
             | Self::Move(_)
             | Self::Extension(_)
+            | Self::RemoveZone(..)
             | Self::Done => false,
         }
     }
@@ -126,6 +129,7 @@ impl CopyStep {
             | Self::Enforce(_)
             | Self::Done
             | Self::Extension(_)
+            | Self::RemoveZone(..)
             | Self::ShortenApiKey { .. } => Ok(()),
         }
     }
@@ -228,6 +232,7 @@ impl SharedConfig {
             let step = next_removal(&self.rights, &home.rights)
                 .or_else(|| extension.map(CopyStep::Extension))
                 .or_else(shortening)
+                .or_else(|| directory.next_zone_removal(&wanted))
                 .or_else(|| directory.next_group_step(&wanted))
                 .or_else(|| self.next_zone_step(home))
                 .or_else(|| directory.next_move_step(wanted))
@@ -251,7 +256,7 @@ impl SharedConfig {
             id,
             zone: self.zones.get(&id)?.clone(),
             owner,
-            access: self.access(id),
+            access: self.configured_access(id),
             rate: self.zone_rate_limit(id),
         })
     }
@@ -298,6 +303,10 @@ impl SharedConfig {
                 self.set_zone_access(&zone.name, *access)?;
                 self.set_zone_rate_limit(&zone.name, *rate)?;
             }
+            CopyStep::RemoveZone(id, fence) => {
+                directory.mark_removed(*id, *fence);
+                self.drop_settings_of_removed_zones();
+            }
             CopyStep::Allow(rule) => self.add_access_rule(rule)?,
             CopyStep::ApiKey { user, hash, ttl_ms } => {
                 self.rights
@@ -330,6 +339,8 @@ impl SharedConfig {
         {
             return Err(ChangeConflict::ZoneExists);
         }
+        // A restored home may not know of a removal.
+        self.directory.removed.ids.remove(&id);
         self.zones.insert(id, zone.clone());
         self.directory.raise_owner(id, owner);
         Ok(())
@@ -337,6 +348,12 @@ impl SharedConfig {
 }
 
 impl Directory {
+    /// Removals precede new zones, which may need the name, and must begin above the fence.
+    fn next_zone_removal(&self, wanted: &Self) -> Option<CopyStep> {
+        let id = wanted.removed.ids.difference(&self.removed.ids).next()?;
+        Some(CopyStep::RemoveZone(*id, wanted.removed.fence))
+    }
+
     fn next_group_step(&self, wanted: &Self) -> Option<CopyStep> {
         let is_obsolete =
             |id: &&ServerGroupId| !wanted.groups.contains_key(id) && !self.has_zones(**id);

@@ -143,6 +143,7 @@ impl SharedConfig {
         let outcome = MoveOutcome::Committed { pause_ms: 0 };
         directory.end_move(outcome);
         let moved = Self {
+            frozen_until: self.frozen_until,
             directory,
             ..genesis.with_users_and_zones_of(self)
         };

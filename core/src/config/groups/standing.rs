@@ -49,6 +49,15 @@ impl SharedConfig {
         }
     }
 
+    /// What the groups of `home` are told by a cluster that was restored from its backup without them, and
+    /// so owns all zones. `None` in any other cluster, and until the node has applied the backup.
+    pub(crate) fn standing_of_left_out_groups(&self, home: ClusterId) -> Option<GroupStanding> {
+        let as_of = self.last_change_of_home();
+        let cluster = None;
+        let is_known = self.home_cluster().succeeds(home) && as_of > ChangeId::default();
+        is_known.then_some(GroupStanding { as_of, cluster })
+    }
+
     /// Whether another group's knowledge of this one proves that it must stop.
     ///
     /// A new or restored group without a copy of home never does, since any directory is later than its

@@ -2,6 +2,7 @@
 //! them too.
 
 use crate::base::feature_level::Level;
+use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
 use crate::config::{AdmissionRules, Change, ConfigVersion, Refused, SharedConfig};
 use crate::machine::{LogPosition, Machine};
@@ -23,7 +24,10 @@ impl Machine {
                 Answer::Refused(Refusal::Outdated)
             }
             Ok((mark, next)) => {
-                if let Some(next) = next {
+                if let Some(mut next) = next {
+                    if self.level >= Level::VERSION_0_4 {
+                        next.set_warning_of_new_key(&self.shared, self.stamp);
+                    }
                     self.install_config(next, self.stamp);
                     self.record_config_change(&command.principal);
                     self.continue_claim_recheck();
@@ -31,6 +35,15 @@ impl Machine {
                 Answer::Configured { mark }
             }
             Err(refusal) => Answer::Refused(refusal),
+        }
+    }
+
+    /// Aborts a move, or else ends a freeze, whose time is over at `clock`. That precedes the commands of
+    /// the entry in `slot`, so no commit of the move can follow.
+    pub(in crate::machine) fn apply_config_timeout(&mut self, slot: Slot, clock: ClusterTime) {
+        let aborted = self.shared.after_move_timeout(slot, clock);
+        if let Some(next) = aborted.or_else(|| self.shared.after_freeze_timeout(slot, clock)) {
+            self.install_config(next, clock);
         }
     }
 

@@ -4,12 +4,11 @@
 //! The timers of a paused zone run on, so an abort has nothing to undo.
 
 use super::level_upgrade::UpgradeProgress;
-use crate::base::ids::{Slot, ZoneId};
-use crate::base::time::ClusterTime;
+use crate::base::ids::{Fence, Slot, ZoneId};
 use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
-use crate::machine::Machine;
 use crate::machine::store::records::{LockMetadata, SessionEnding};
+use crate::machine::{Machine, StateScope};
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::command::{Command, Operation, Validity};
 use alloc::vec::Vec;
@@ -33,15 +32,25 @@ impl Machine {
             || directory.is_paused(command.zone) && undoes_claim()
     }
 
-    /// Aborts a move whose time is over at `clock`, before the commands of the entry in `slot`. So no
-    /// commit can follow.
-    pub(in crate::machine) fn abort_overdue_move(&mut self, slot: Slot, clock: ClusterTime) {
-        if let Some(next) = self.shared.after_move_timeout(slot, clock) {
-            self.install_config(next, clock);
-        }
+    /// The fence above which a zone makes its next grant.
+    pub(in crate::machine) fn highest_fence_in(&self, zone: ZoneId) -> Fence {
+        let removed = self.shared.directory().fence_of_removed_zones();
+        let granted = self.zones.get(&zone).map(|it| it.fence);
+        granted.unwrap_or(self.fence_floor.max(removed))
     }
 
-    /// Finds the zones of other groups that have records here.
+    /// The same, if the zone has no records but remembered answers. A witness cannot tell.
+    pub(in crate::machine) fn fence_if_empty(&self, zone: ZoneId) -> Option<Fence> {
+        let is_empty = self.scope == StateScope::Full
+            && self.grants.held_lock_count_in(zone) + self.queues.awaited_lock_count_in(zone) == 0
+            && self.sessions.open_count_in(zone) == 0
+            && self.items.first_in_zone(zone).is_none()
+            && self.limit_store.iter_from(zone, Unbounded).next().is_none()
+            && self.metadata.iter_from(zone, Unbounded).next().is_none();
+        is_empty.then(|| self.highest_fence_in(zone))
+    }
+
+    /// Finds the removed zones and those of other groups that have records here.
     pub(in crate::machine) fn find_departed_zones(&mut self) {
         let (zones, directory) = (self.zones.keys(), self.shared.directory());
         self.departed = zones.filter(|it| !directory.owns(**it)).copied().collect();

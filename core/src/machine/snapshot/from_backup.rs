@@ -31,13 +31,15 @@ const SLOTS_A_SECOND: u128 = 1 << 18;
 /// Every JSON reader keeps the digits of numbers below this.
 const FENCES_BELOW: u64 = 1 << 53;
 
-/// When a backup was made, and when it is restored. Both are times since 1970.
+/// The times of a restore.
 #[derive(Clone, Copy, Debug)]
 pub struct RestoreTimes {
-    /// When the backup was made.
+    /// When the backup was made, since 1970.
     pub taken: Duration,
-    /// The time of the restore.
+    /// The time of the restore, since 1970.
     pub now: Duration,
+    /// How long the new cluster grants nothing. A longer freeze in the backup stays.
+    pub freeze: Duration,
 }
 
 /// Why the clock does not allow a restore.
@@ -119,14 +121,14 @@ impl Machine {
         times: RestoreTimes,
     ) -> Result<Self, RestoreClockError> {
         let shared = self.shared.without_groups();
-        self.into_restored_group(shared, genesis, times)
+        self.into_restored_group(&shared, genesis, times)
     }
 
     /// Like [`Self::into_restored_cluster`], with the users, zones and groups of `shared` instead of
     /// those of the backup.
     pub fn into_restored_group(
         mut self,
-        shared: SharedConfig,
+        shared: &SharedConfig,
         genesis: &SharedConfig,
         times: RestoreTimes,
     ) -> Result<Self, RestoreClockError> {
@@ -136,7 +138,8 @@ impl Machine {
         );
         let highest_fence = self.highest_granted_fence();
         self.remove_all_departed_zones();
-        self.shared = shared;
+        let frozen_until = (!times.freeze.is_zero()).then(|| self.stamp.plus(times.freeze));
+        self.shared = shared.with_freeze(frozen_until.max(self.shared.frozen_until()));
         self.remove_all_departed_zones();
         self.end_waits_and_sessions();
         let fence = times.counter_upper_bound(highest_fence.get(), FENCES_A_SECOND)?;

@@ -1,11 +1,12 @@
 //! A cluster that is restored from a backup gives out no number that the old one gave.
 
+use super::config::apply_change;
 use super::snapshots::{WrittenSnapshot, one_of_each::one_of_each_at};
 use super::workload::limits;
 use super::workload::{Workload, entries};
 use super::*;
 use crate::base::ids::ClusterId;
-use crate::config::{Member, Policy, SharedConfig};
+use crate::config::{Access, Change, Member, Policy, SharedConfig};
 use proptest::prelude::*;
 
 const FOUNDED: u64 = 1_800_000_000;
@@ -26,7 +27,8 @@ fn genesis(cluster: u8) -> SharedConfig {
 
 fn times(taken: u64, now: u64) -> RestoreTimes {
     let [taken, now] = [taken, now].map(Duration::from_secs);
-    RestoreTimes { taken, now }
+    let freeze = Duration::ZERO;
+    RestoreTimes { taken, now, freeze }
 }
 
 /// The successor of `machine`, as its first server reads it from its disk.
@@ -152,7 +154,7 @@ fn a_wrong_clock_is_refused() {
 
 #[test]
 fn the_new_cluster_has_the_zones_and_its_own_members() {
-    use crate::config::{Change, Quota};
+    use crate::config::Quota;
     let (name, quota) = ("prod".into(), Quota::default());
     let (members_min, leader_location) = (1, "au".into());
     let policy = Policy {
@@ -235,4 +237,54 @@ fn bookings_freezes_rates_and_minimum_times_stay() {
     let call = || limit_claims::job("repo=\"web\"");
     new.granted(RetryIdentity::None, call());
     assert!(new.refusal_of(call()).retry_after_ms().is_some());
+}
+
+fn frozen_for(seconds: u64) -> RestoreTimes {
+    RestoreTimes {
+        freeze: Duration::from_secs(seconds),
+        ..times(FOUNDED, FOUNDED + DAY)
+    }
+}
+
+#[track_caller]
+fn assert_frozen(world: &mut World) {
+    let answer = world.execute(RetryIdentity::None, lease("lost"));
+    assert_eq!(answer, Answer::Refused(Refusal::ZoneClosed));
+}
+
+#[test]
+fn a_freeze_lasts_its_time_with_a_backup_of_any_level() {
+    for level in (1..).map_while(Level::new) {
+        let mut old = World::at_level(level, Limits::default());
+        old.advance(5_000);
+        let mut new = restored(&mut old, frozen_for(30 * DAY));
+        let end = old.machine.stamp().plus(Duration::from_secs(30 * DAY));
+        assert_eq!(new.machine.next_deadline(), Some(end));
+        new.advance(30 * DAY * 1000 - 1);
+        assert_frozen(&mut new);
+        new.advance(1);
+        new.granted(RetryIdentity::None, lease("lost"));
+    }
+}
+
+#[test]
+fn a_restore_keeps_the_longer_freeze_of_its_backup() {
+    let mut first = restored(&mut founded_at(FOUNDED), frozen_for(60));
+    let mut second = restored(&mut first, frozen_for(1));
+    second.advance(59_000);
+    assert_frozen(&mut second);
+}
+
+#[test]
+fn a_freeze_and_the_states_of_zones_do_not_end_each_other() {
+    let mut old = founded_at(FOUNDED);
+    old.machine.shared = genesis(1);
+    let mut new = restored(&mut old, frozen_for(60));
+    for access in [Access::Open, Access::Draining] {
+        let name = "default".into();
+        apply_change(&mut new, Change::Access { name, access });
+        assert_eq!(new.machine.shared.access(ZoneId::new(0)), Access::Frozen);
+    }
+    apply_change(&mut new, Change::end_of_freeze());
+    assert_eq!(new.machine.shared.access(ZoneId::new(0)), Access::Draining);
 }

@@ -132,3 +132,10 @@ fn a_message_reads_back_and_a_truncated_one_is_refused() {
     let time = ClusterTime::from_nanos(1 << 40);
     assert_eq!(encoded_config().parse(), Some((new_home(), time)));
 }
+
+#[test]
+fn other_groups_get_a_configuration_without_the_freeze_of_a_restore() {
+    let (shared, time) = encoded_config().parse().unwrap();
+    let frozen = shared.with_freeze(Some(time));
+    assert_eq!(EncodedConfig::new(&frozen, time), encoded_config());
+}

@@ -29,13 +29,13 @@ pub(super) fn start_groups(world: &mut GroupWorld, groups: u8, zones: u16) -> Ve
         home = apply_all(home, |it| next_invite_change(it, number, &founders));
     }
     let home = apply_all(home, |it| next_zone(it, zones).or_else(|| next_start(it)));
-    let mut all = vec![start_group(world, &genesis, home.clone())];
+    let mut all = vec![start_group(world, &genesis, &home)];
     for id in home.directory().groups().keys() {
         let genesis = home.group_genesis(*id).expect("its founders have joined");
         let next_copy =
             |it: &SharedConfig| it.next_copy_change(ClusterTime::ZERO, &home, ClusterTime::ZERO);
         let shared = apply_all(genesis.clone(), |it| next_copy(it).map(Change::Group));
-        all.push(start_group(world, &genesis, shared));
+        all.push(start_group(world, &genesis, &shared));
     }
     all
 }
@@ -79,7 +79,7 @@ fn next_start(home: &SharedConfig) -> Option<Change> {
 fn start_group(
     world: &mut GroupWorld,
     genesis: &SharedConfig,
-    shared: SharedConfig,
+    shared: &SharedConfig,
 ) -> RunningGroup {
     let (directory, zones) = (shared.directory(), shared.zones().keys().copied());
     let group = RunningGroup {
@@ -89,7 +89,15 @@ fn start_group(
     };
     let (taken, now) = (world.date(), world.date());
     let empty = Machine::new().with_genesis(genesis.clone());
-    let machine = empty.into_restored_group(shared, genesis, RestoreTimes { taken, now });
+    let machine = empty.into_restored_group(
+        shared,
+        genesis,
+        RestoreTimes {
+            taken,
+            now,
+            freeze: std::time::Duration::ZERO,
+        },
+    );
     let snapshot = SnapshotFile::of(&mut machine.expect("the clock is right"));
     world.assign_servers(genesis);
     for server in &group.servers {

@@ -69,6 +69,9 @@ fn print_config(config: &Value) -> Result<(), Exit> {
             format!("history_size {} MiB", bytes >> 20),
         ])?;
     }
+    if let left @ Some(_) = config["freeze_ms"].as_u64() {
+        print::print_line(format!("freeze {} left", format_optional_duration(left)))?;
+    }
     print::print_line("")?;
     TablePrinter::new(MEMBER_COLUMNS)
         .print_page(array_or_empty(&config["members"]).iter().map(member_row))?;

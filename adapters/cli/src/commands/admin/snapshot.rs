@@ -9,6 +9,7 @@ use crate::output::text::join_with;
 use clap::{Args, Subcommand};
 use rustix::fs::{FileType, MemfdFlags, Stat, fstat, fsync, memfd_create};
 use serde_json::json;
+use std::fmt::Display;
 use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -17,6 +18,7 @@ use tenure_core::wal::backup_header::BackupHeader;
 use tenure_server::backup::{
     Backup, BackupError, OfflineBackupError, is_non_backup_file, save_from_data_dir,
 };
+use tenure_server::{StartError, TokenKeyLocation, rehearse_restore, token_key};
 
 mod unfinished_file;
 
@@ -41,10 +43,12 @@ Examples:
   tenure snapshot save tenure.backup                          # from the running cluster
   tenure snapshot save tenure.backup --data /var/lib/tenure   # after the loss of a majority
   tenure snapshot save - > tenure.backup                      # to standard output
-`tenure serve --restore FILE` starts a new cluster from it.")]
+`tenure serve --restore FILE --freeze TIME` starts a new cluster from it.")]
     Save(SaveArgs),
     /// Check a backup without a server, and show its contents and what a restore would lose.
     Status(StatusArgs),
+    /// Try a restore in a temporary directory. It uses no network, so it is safe beside the running cluster.
+    Rehearse(RehearseArgs),
     /// Correct the date of a backup that was made while a server's clock was ahead.
     SetAge(SetAgeArgs),
 }
@@ -71,6 +75,16 @@ pub(crate) struct StatusArgs {
     /// Print text, or JSON.
     #[arg(short, long, value_enum, ignore_case = true, default_value_t = OutputFormat::Table)]
     output: OutputFormat,
+}
+
+/// The arguments of `snapshot rehearse`.
+#[derive(Debug, Args)]
+pub(crate) struct RehearseArgs {
+    #[command(flatten)]
+    backup: StatusArgs,
+    /// Your copy of the token key, which must be that of the backup.
+    #[arg(long, value_name = "FILE", value_parser = path_parser())]
+    token_key: Option<PathBuf>,
 }
 
 /// The arguments of `snapshot set-age`.
@@ -105,6 +119,7 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Exit> {
             let backup = Backup::read(&args.file).map_err(Exit::refused)?;
             print_lines(describe_backup(&backup, args.output))
         }
+        SnapshotCommand::Rehearse(args) => rehearse(args),
         SnapshotCommand::SetAge(SetAgeArgs { file, age }) => {
             let old = Backup::read(file).map_err(Exit::refused)?;
             let copy = async |to: &mut File| Ok(old.copy_backdated(*age, to));
@@ -112,6 +127,34 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Exit> {
             print_line(format!("taken {}", backup.created_at()))
         }
     }
+}
+
+fn rehearse(args: &RehearseArgs) -> Result<(), Exit> {
+    let backup = Backup::read(&args.backup.file).map_err(Exit::refused)?;
+    let mut warning = Some("the token key is not checked: add --token-key FILE".to_owned());
+    if let Some(file) = &args.token_key {
+        let key = token_key::load(&TokenKeyLocation::Shared(file.clone()));
+        warning = backup.token_key_change_warning(&key.map_err(Exit::config)?);
+        if let (Some(mismatch), Some(_)) = (&warning, backup.header().token_key) {
+            return Err(Exit::refused(format!(
+                "{mismatch} Use the key that the cluster had then"
+            )));
+        }
+    }
+    print_warning(warning);
+    print_lines(describe_backup(&backup, args.backup.output))?;
+    let no_room = |error: &dyn Display| {
+        Exit::system(format!(
+            "{error}: set TMPDIR to a writable directory with room"
+        ))
+    };
+    let folder = tempfile::tempdir().map_err(|error| no_room(&error))?;
+    rehearse_restore(backup, &folder.path().join("data")).map_err(|error| match error {
+        StartError::Disk(error) if !error.is_damage() => no_room(&error),
+        error => Exit::refused(error),
+    })?;
+    eprintln!("The backup can be restored. Nothing was replaced.");
+    Ok(())
 }
 
 /// A backup that is worth keeping.

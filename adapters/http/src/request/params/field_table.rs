@@ -304,6 +304,8 @@ fields! {
         "Instead of locks: the claims that have the pairs of this limit, or of this `LIMIT/OVERRIDE`.";
     entries: String = PLAIN, Pattern("^[0-9]+(\\.[0-9]+){3}$"), "0.0.100.0",
         "The slot and the time of the log entry before the wanted ones, and those of the last one.";
+    freeze: bool = Parsed(|text| parse_bool(text).filter(|is_on| !is_on), "expected off: only a restore begins this freeze"),
+        OneOf(&["off"]), "off", "End the freeze of a restore early. Leases of the lost cluster may still run. Not with other settings.";
     history_age: ParsedDuration = Checked(duration::parse_history_age), Duration, "30d",
         "How long each server keeps its history; at most ten years. `0` deletes the history and turns it off. Not with other settings, except `history_size`.";
     history_size: u64 = Parsed(parse_byte_size, "expected a size, such as 500MiB or 1GiB"), Text(32), "1GiB",

@@ -33,6 +33,7 @@ const GROUP: &str = "endpoints";
 pub(super) struct ReportedConfig {
     pub(super) members: Vec<ReportedMember>,
     pub(super) members_min: u64,
+    pub(super) freeze_ms: Option<u64>,
     pub(super) zones: Vec<ReportedZone>,
 }
 
@@ -84,6 +85,8 @@ pub(super) struct ReportedLock {
 #[serde(default)]
 pub(super) struct ReportedHolder {
     pub(super) holder: String,
+    pub(super) user: String,
+    pub(super) owner: String,
     pub(super) fence: u64,
     pub(super) session: Option<String>,
     pub(super) held_ms: u64,
@@ -234,7 +237,7 @@ fn check_cluster_ids(
         Some(match new.succeeds(old) {
             true => check
                 .with_cause(format!("{ids}; {new} was restored from a backup of {old}, and both may grant the same lock"))
-                .with_fix(format!("stop all servers of cluster {old}, and empty their data directories")),
+                .with_fix(format!("stop all servers of cluster {old} for good; or, if the restore is only a test, those of {new}")),
             false => check.with_cause(ids).with_fix(fix),
         })
     };

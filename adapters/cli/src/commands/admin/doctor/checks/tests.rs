@@ -34,7 +34,7 @@ fn healthy_reports() -> Value {
 }
 
 fn holder(held_ms: u64, remaining_ms: Option<u64>) -> Value {
-    json!({ "holder": "cron", "fence": 17, "held_ms": held_ms, "remaining_ms": remaining_ms })
+    json!({ "holder": "cron", "user": "ci", "owner": "db", "fence": 17, "held_ms": held_ms, "remaining_ms": remaining_ms })
 }
 
 fn checks(reports: &Value) -> Vec<Check> {
@@ -132,10 +132,11 @@ fn faults() -> Vec<Fault> {
         ("/config/members/1/peer", json!("h2 :7602"), Wrong, "the peer address of server 2 is invalid", "host names can't have", "member set 2 peer="),
         ("/moved", json!([[2, "h9:7602", "h2:7602"]]), Warning, "server 2 listens for other servers at h2:7602", "moved", "member set 2 peer=h2:7602"),
         ("/config/zones/0/state", json!("frozen"), Wrong, "zone default grants no new locks: it is frozen", "operator", "zone default state=open"),
+        ("/config/freeze_ms", json!(7_200_000), Wrong, "the zones grant no new locks for another 2 h", "restore", "freeze=off"),
         ("/config/zones/0/state", json!("draining"), Wrong, "zone default grants no new locks: it is draining", "waiting clients", "state=open"),
         (full, used(1_000), Wrong, "the quota of zone default is used up: 1000 of 1000 locks", "refused", "zone default locks=N"),
         (full, used(900), Warning, "the quota of zone default is nearly used up: 900 of 1000 locks", "refused", "ls --zone default"),
-        ("/locks/0/holders/0", holder(7_200_000, None), Warning, "2 clients wait for a, which cron has held for 2 h", "no ttl", "force-unlock a --fence 17"),
+        ("/locks/0/holders/0", holder(7_200_000, None), Warning, "2 clients wait for a, which cron (user ci, owner db) has held for 2 h", "no ttl", "force-unlock a --fence 17"),
         ("/users/0/api_keys/0", json!({ "remaining_ms": 950_400_000, "ends_soon": true }), Warning, "an API key of ci expires in 11 days", "servers refuse", "tenure user key 'ci'"),
         ("/servers/1/status/clock_ms", json!(1_000_003_021_u64), Warning, "server 2 is 3 s ahead of the others", "logs", "chrony"),
         ("/servers/1/status/clock_ms", json!(999_997_000), Warning, "server 2 is 2 s behind the others", "logs", "chrony"),

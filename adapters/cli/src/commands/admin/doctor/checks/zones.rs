@@ -2,18 +2,17 @@
 
 use super::{Check, ClusterFindings, Severity, alerts};
 use crate::commands::admin::doctor::collect_state::ReportedZone;
+use crate::output::duration::format_optional_duration;
 
 /// How much of a quota may be used without a warning, in percent.
 const QUOTA_PERCENT: u64 = 90;
 
 pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
-    check_zones(&found.config.zones)
-}
-
-fn check_zones(zones: &[ReportedZone]) -> Vec<Check> {
-    let mut checks = Vec::new();
+    let zones = &found.config.zones;
+    let freeze_ms = found.config.freeze_ms;
+    let mut checks = Vec::from_iter(freeze_ms.map(check_restore_freeze));
     for zone in zones {
-        checks.extend(check_closed_zone(zone));
+        checks.extend(check_closed_zone(zone).filter(|_| freeze_ms.is_none()));
         let used = &zone.used;
         checks.extend(check_quota(&zone.name, "locks", used.locks, zone.locks));
         checks.extend(check_quota(
@@ -33,6 +32,14 @@ fn check_zones(zones: &[ReportedZone]) -> Vec<Check> {
         checks.push(Check::good("zones", "all are open, and below their quotas"));
     }
     checks
+}
+
+fn check_restore_freeze(left_ms: u64) -> Check {
+    let left = format_optional_duration(Some(left_ms));
+    alerts::ZONE_CLOSED
+        .error(format!("the zones grant no new locks for another {left}"))
+        .with_cause("a restore has frozen them, since leases of the lost cluster may still run")
+        .with_fix("wait; or, if all their holders have stopped: tenure config set freeze=off")
 }
 
 fn check_closed_zone(zone: &ReportedZone) -> Option<Check> {
