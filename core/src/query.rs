@@ -7,8 +7,9 @@ use crate::config::PermittedLocks;
 pub use crate::machine::limit::LimitView;
 pub use crate::machine::work_queue::{ItemFailure, ItemState, ItemView, QueueView};
 pub use crate::machine::{
-    BlockedView, BlockerView, DryRun, EventPage, HolderView, LockEvent, LockView, MetadataView,
-    PositionView, SessionView, TaintedPrefix, Verdict, WaiterView, WaitingView, ZoneUsage,
+    BlockedView, BlockerView, Claimant, DetailedEventPage, DryRun, EventPage, HolderView,
+    LockEvent, LockView, MetadataView, PositionView, SessionView, TaintedPrefix, Verdict,
+    WaiterView, WaitingView, ZoneUsage,
 };
 use crate::machine::{Machine, ReadBudget};
 pub use crate::protocol::history_record::Claim;
@@ -24,8 +25,9 @@ pub use claim_filter::{ClaimFilter, FilteredClaim};
 pub use claim_page::{
     ClaimEnd, ClaimPage, ClaimPeriod, GrantPage, GrantPeriod, LockWait, WaitPage, WaitPeriod,
 };
+pub use closure_page::{ClosureId, ClosurePage, ClosurePeriod, selects_closure};
 pub use event_query::{EventQuery, Scope, list_lock_events};
-pub use history_query::{HistoryAccess, HistoryQuery, LiveClaimQuery, LiveClaims};
+pub use history_query::{HistoryAccess, HistoryQuery, LiveClaimQuery, LiveClaims, LivePart};
 pub(crate) use incremental_reader::{QueryProgress, QueryReader};
 pub use limits_and_queues::{
     ItemQuery, LimitQuery, Paging, RowPage, list_limits, list_queue_items,
@@ -40,6 +42,7 @@ pub use waiting_claim_list::{TicketPage, TicketQuery};
 
 mod claim_filter;
 mod claim_page;
+mod closure_page;
 mod event_query;
 mod history_query;
 mod incremental_reader;

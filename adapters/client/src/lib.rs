@@ -76,10 +76,10 @@ pub use tenure_core::protocol::lock_set::{LockSet, Part, PartsError};
 pub use tenure_core::protocol::tag_edit::TagEdit;
 pub use tenure_core::protocol::tags::Tags;
 pub use tenure_core::query::{
-    ChannelOrder, Claim, EventId, EventPage, EventQuery, Group, HolderView, ItemFailure, ItemState,
-    ItemView, LimitQuery, LimitView, Listing, LockEvent, LockEventKind, LockView, MetadataView,
-    Order, Page, Paging, PositionView, QueueView, RowPage, Scope, Selector, SelectorError,
-    TaintedPrefix, Verdict, WaiterView, WaitingView,
+    ChannelOrder, Claim, Claimant, DetailedEventPage, EventId, EventPage, EventQuery, Group,
+    HolderView, ItemFailure, ItemState, ItemView, LimitQuery, LimitView, Listing, LockEvent,
+    LockEventKind, LockView, MetadataView, Order, Page, Paging, PositionView, QueueView, RowPage,
+    Scope, Selector, SelectorError, TaintedPrefix, Verdict, WaiterView, WaitingView,
 };
 pub use tenure_core::wire::client::{Explained, Rejection, ServerRow};
 pub use tenure_core::wire::codes;

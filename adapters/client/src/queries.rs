@@ -10,7 +10,8 @@ use tenure_core::client::ClientCall;
 use tenure_core::node::input::{ClientRequest, Query, Verify, Watch, WatchTarget};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{
-    EventId, EventPage, EventQuery, Listing, LockView, Page, PositionView, Scope, Verdict,
+    DetailedEventPage, EventId, EventPage, EventQuery, Listing, LockView, Page, PositionView,
+    Scope, Verdict,
 };
 use tenure_core::wire::client::{Explained, ServerMessage, ServerRow};
 
@@ -26,6 +27,17 @@ pub struct Seen<T> {
     /// Whether one server answered by itself. The value was true at `slot` and may have changed
     /// since.
     pub is_stale: bool,
+}
+
+impl Seen<DetailedEventPage> {
+    pub(crate) fn into_plain(self) -> Seen<EventPage> {
+        Seen {
+            value: self.value.into_page(),
+            slot: self.slot,
+            stamp: self.stamp,
+            is_stale: self.is_stale,
+        }
+    }
 }
 
 /// The servers of the cluster, as one of them knows them.
@@ -176,8 +188,7 @@ impl Client {
     ///
     /// No server answered.
     pub async fn history(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.fetch_event_page(ClientRequest::Read(Query::Events(query)))
-            .await
+        Ok(self.history_detailed(query, false).await?.into_plain())
     }
 
     /// The past events of locks as one server knows them. See [`Self::inspect_stale`].
@@ -186,8 +197,21 @@ impl Client {
     ///
     /// No server answered.
     pub async fn history_stale(&self, query: EventQuery) -> Result<Seen<EventPage>, Error> {
-        self.fetch_event_page(ClientRequest::Stale(Query::Events(query)))
-            .await
+        Ok(self.history_detailed(query, true).await?.into_plain())
+    }
+
+    /// [`Self::history`] or [`Self::history_stale`], with the user and the owner of each event.
+    ///
+    /// # Errors
+    ///
+    /// No server answered.
+    pub async fn history_detailed(
+        &self,
+        query: EventQuery,
+        is_stale: bool,
+    ) -> Result<Seen<DetailedEventPage>, Error> {
+        let request = Query::Events(query).into_request(is_stale);
+        self.fetch_event_page(request).await
     }
 
     /// Follows the events of locks after the given position, or from now on if `None`.
@@ -213,7 +237,7 @@ impl Client {
     pub(crate) async fn fetch_event_page(
         &self,
         request: ClientRequest,
-    ) -> Result<Seen<EventPage>, Error> {
+    ) -> Result<Seen<DetailedEventPage>, Error> {
         let is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
         match self.call(ClientCall::Request(request)).await?.message {
             ServerMessage::Events { page, slot, stamp } => Ok(Seen {

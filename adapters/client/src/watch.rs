@@ -8,13 +8,14 @@ use std::fmt::{Debug, Formatter};
 use std::pin::Pin;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::node::input::{ClientRequest, Watch, WatchTarget};
-use tenure_core::query::{EventId, EventPage, EventQuery, Scope};
+use tenure_core::query::{DetailedEventPage, EventId, EventPage, EventQuery, Scope};
 
 /// How long one request for events may wait at the server, which forgets a client that is gone
 /// after this time. The next request continues where it ended.
 const WAIT_MS: u64 = 15_000;
 
-type PageFuture = Pin<Box<dyn Future<Output = Result<Seen<EventPage>, Error>> + Send + Sync>>;
+type PageFuture =
+    Pin<Box<dyn Future<Output = Result<Seen<DetailedEventPage>, Error>> + Send + Sync>>;
 
 /// Receives the events of some locks in the order of the log: each once, and all that the servers
 /// remember.
@@ -59,6 +60,15 @@ impl Watching {
     ///
     /// No server answered. It may be called again and continues where it was.
     pub async fn next(&mut self) -> Result<Seen<EventPage>, Error> {
+        Ok(self.next_detailed().await?.into_plain())
+    }
+
+    /// [`Self::next`], with the user and the owner of each event.
+    ///
+    /// # Errors
+    ///
+    /// No server answered.
+    pub async fn next_detailed(&mut self) -> Result<Seen<DetailedEventPage>, Error> {
         loop {
             let in_flight = self.in_flight.get_or_insert_with(|| {
                 let query = EventQuery {

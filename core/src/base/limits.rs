@@ -24,7 +24,7 @@ pub const ZONE_NAME_BYTES_MAX: usize = 64;
 /// Bytes of the whole shared configuration, including its history. Each change copies and encodes
 /// all of it on the node's thread, so it stays small. The most rules and API keys fit together if
 /// users and locks have names of usual length; otherwise the change is refused.
-pub const CONFIG_BYTES_MAX: usize = 256 << 10;
+pub const CONFIG_BYTES_MAX: usize = 264 << 10;
 /// How long a server may know of a newer configuration without getting it, before it refuses
 /// clients.
 pub const CONFIG_TIMEOUT: Duration = Duration::from_secs(1);
@@ -35,7 +35,8 @@ pub const CHANGE_TRIES: usize = 16;
 
 /// Bytes of the shared configuration that are reserved for its history and for leaving members. A
 /// change that would need them is refused.
-pub const CONFIG_HISTORY_BYTES: usize = 64 << 10;
+/// 8 KiB of them are for the warning times of API keys.
+pub const CONFIG_HISTORY_BYTES: usize = 72 << 10;
 /// Access rules for users.
 pub const RULES_MAX: usize = 256;
 /// API keys of all users together.
@@ -315,8 +316,8 @@ pub const HISTORY_MAX: usize = 128 << 10;
 /// Bytes of the keys and names in the events of locks that a server remembers. This is at least two
 /// pages for each zone.
 pub const HISTORY_BYTES_MAX: usize = 2 * ZONES_MAX * HISTORY_PAGE_BYTES;
-/// Bytes of one page of events. The largest key fits, with its holder's name, an operator and a
-/// reason.
+/// Bytes of one page of events. The largest key fits, with its holder's name, user and owner, an
+/// operator and a reason.
 pub const HISTORY_PAGE_BYTES: usize = 32 << 10;
 /// Events in one answer.
 pub const HISTORY_PAGE_MAX: usize = 1000;

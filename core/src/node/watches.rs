@@ -14,7 +14,7 @@ use crate::base::limits::{DISMISSALS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
 use crate::base::time::HostTime;
 use crate::config::{Identity, Verb};
 use crate::protocol::lock_event::EventId;
-use crate::query::EventPage;
+use crate::query::{DetailedEventPage, EventPage};
 use alloc::vec::Vec;
 use core::time::Duration;
 use watchers::{Watcher, Watchers};
@@ -324,6 +324,7 @@ impl Node {
             },
             ..EventPage::default()
         };
+        let page = DetailedEventPage::new(page, Vec::new());
         Reply::Events { page, slot, stamp }
     }
 }

@@ -1,8 +1,8 @@
 //! Reads the events of locks that a server remembers.
 
 use super::{
-    EventId, EventPage, QueryProgress, QueryReader, Selector, matches_prefix_and_selector,
-    selector_term_count,
+    DetailedEventPage, EventId, EventPage, QueryProgress, QueryReader, Selector,
+    matches_prefix_and_selector, selector_term_count,
 };
 use crate::base::ids::ZoneId;
 use crate::config::PermittedLocks;
@@ -67,7 +67,7 @@ impl QueryReader<'_> {
         query: &EventQuery,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
-    ) -> Poll<EventPage> {
+    ) -> Poll<DetailedEventPage> {
         let is_meant = |key: &[u8]| query.of.contains(key) && self.visible.contains(key);
         let passes = match &query.of {
             Scope::Lock(_) => 1,

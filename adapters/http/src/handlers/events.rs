@@ -16,7 +16,7 @@ use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::{Key, encode_path_prefix};
-use tenure_core::query::{EventPage, EventQuery, LockEvent, Scope, Selector};
+use tenure_core::query::{Claimant, DetailedEventPage, EventQuery, LockEvent, Scope, Selector};
 use tenure_rt::clock::millis;
 
 pub(crate) mod history;
@@ -24,9 +24,9 @@ pub(crate) mod stream;
 
 documents! {
     /// Events of locks, the oldest first.
-    struct EventsBody<'a> of(page: &'a EventPage, now: ClusterTime) {
+    struct EventsBody<'a> of(page: &'a DetailedEventPage, now: ClusterTime) {
         events: Vec<EventBody<'a>> =
-            page.transitions.iter().map(|event| EventBody::of(event, now)).collect(),
+            page.events().map(|(event, claimant)| EventBody::of(event, claimant, now)).collect(),
         /// The position after these events. A request with this `since` misses none.
         since: String = page.upto.to_string(),
         /// There were more events in between than this server remembers. Read the current state of the
@@ -35,7 +35,7 @@ documents! {
     }
 
     /// One event of a lock.
-    struct EventBody<'a> of(event: &'a LockEvent, now: ClusterTime) {
+    struct EventBody<'a> of(event: &'a LockEvent, claimant: &'a Claimant, now: ClusterTime) {
         event: &'static str = event.what.name(),
         lock: String = event.key.to_string(),
         #[serde(flatten)]
@@ -49,6 +49,9 @@ documents! {
         /// The position of the event, which can be used as `since`.
         at: String = event.moment.to_string(),
         age_ms: u64 = millis(now.since(event.stamp)),
+        /// The authenticated user of the claim, or the one who wrote.
+        user?: Option<Cow<'a, str>> = (!claimant.user.is_empty()).then(|| utf8_lossy(&claimant.user)),
+        owner?: Option<Cow<'a, str>> = (!claimant.owner.is_empty()).then(|| utf8_lossy(&claimant.owner)),
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::query::{EventId, EventPage};
+use tenure_core::query::{DetailedEventPage, EventId, EventPage};
 
 const ACCEPT: &str = "Accept: text/event-stream";
 
@@ -148,6 +148,7 @@ fn empty_page(upto: u64, is_cut: bool) -> Vec<Reply> {
         ..EventPage::default()
     };
     let stamp = ClusterTime::ZERO;
+    let page = DetailedEventPage::new(page, Vec::new());
     vec![Reply::Events { page, slot, stamp }]
 }
 

@@ -3,7 +3,8 @@
 use super::*;
 use crate::node::input::{Query, Watch, WatchTarget};
 use crate::query::{
-    Claim, EventId, EventPage, EventQuery, HolderView, LockEvent, LockEventKind, LockView, Scope,
+    Claim, Claimant, DetailedEventPage, EventId, EventPage, EventQuery, HolderView, LockEvent,
+    LockEventKind, LockView, Scope,
 };
 use crate::wire::client::{ServerMessage, opcodes};
 use crate::wire::codes;
@@ -64,6 +65,11 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         is_cut: false,
     };
     let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
+    let of_user = |name: &'static str| Claimant {
+        user: name.into(),
+        owner: "qa".into(),
+    };
+    let page = DetailedEventPage::new(page, vec![of_user("ann"), of_user("bob")]);
     world.answer_with(&Reply::Events { page, slot, stamp }, opcodes::EVENT, 12, 13);
     let outputs = world.take_outputs();
     let [
@@ -75,7 +81,8 @@ fn an_event_of_a_new_kind_is_stepped_over() {
     else {
         panic!("{outputs:?}")
     };
-    assert_eq!((*of, &page.transitions), (call, &vec![known]));
+    assert_eq!(*of, call);
+    assert_eq!(Vec::from_iter(page.events()), [(&known, &of_user("bob"))]);
     assert!(page.is_cut, "its user asks how the lock is");
     assert_eq!(world.servers.len(), 1);
     assert!(world.validity_ms().is_some());

@@ -30,6 +30,8 @@ pub(crate) use search::EventSearch;
 
 mod search;
 
+const _: () = assert!(HISTORY_PAGE_BYTES < 1 << 16, "an offset has 16 bits");
+
 /// An event of one lock.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct LockEvent {
@@ -68,6 +70,50 @@ pub struct EventPage {
     pub is_cut: bool,
 }
 
+/// The user and the owner of an event's claim. Each is empty if there is none, or if the server is older
+/// than version 0.4.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct Claimant {
+    /// The authenticated user. For written data, the one who wrote.
+    pub user: Bytes,
+    /// The owner that the claim named.
+    pub owner: Bytes,
+}
+
+/// An [`EventPage`] with the [`Claimant`] of each event.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct DetailedEventPage {
+    page: EventPage,
+    claimants: Vec<Claimant>,
+}
+
+impl DetailedEventPage {
+    /// `claimants` are in the order of the events. Missing ones are empty.
+    pub fn new(page: EventPage, mut claimants: Vec<Claimant>) -> Self {
+        claimants.resize_with(page.transitions.len(), Claimant::default);
+        Self { page, claimants }
+    }
+
+    /// The events, in the order of the log.
+    pub fn events(&self) -> impl Iterator<Item = (&LockEvent, &Claimant)> {
+        self.page.transitions.iter().zip(&self.claimants)
+    }
+
+    /// The page without its claimants.
+    pub fn into_page(self) -> EventPage {
+        self.page
+    }
+}
+
+impl core::ops::Deref for DetailedEventPage {
+    type Target = EventPage;
+
+    fn deref(&self) -> &EventPage {
+        &self.page
+    }
+}
+
 /// An event without its texts.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct EventHeader {
@@ -79,9 +125,9 @@ pub(crate) struct EventHeader {
     delay_ms: u16,
     /// The position of its texts: the page, and the offset in it.
     page: usize,
-    offset: usize,
-    /// The lengths of the key, the holder, the operator's name and the reason.
-    lens: [u16; 4],
+    offset: u16,
+    /// The lengths of the key, the holder, the operator's name, the reason, the user and the owner.
+    lens: [u16; 6],
 }
 
 /// The events of one zone. Adding one allocates memory only when it starts a new page.
@@ -185,10 +231,11 @@ impl ZoneEventLog {
         key
     }
 
-    fn event_texts(&self, head: &EventHeader) -> [&[u8]; 4] {
+    fn event_texts(&self, head: &EventHeader) -> [&[u8]; 6] {
         self.visits.add(1);
         let page = self.pages.get(head.page.wrapping_sub(self.first_page));
-        let mut rest = page.and_then(|page| page.get(head.offset..)).unwrap_or(&[]);
+        let offset = usize::from(head.offset);
+        let mut rest = page.and_then(|page| page.get(offset..)).unwrap_or(&[]);
         head.lens.map(|len| {
             let (text, behind) = rest.split_at_checked(len.into()).unwrap_or((&[], &[]));
             rest = behind;
@@ -197,10 +244,10 @@ impl ZoneEventLog {
     }
 
     /// An event with its texts.
-    pub(crate) fn to_event(&self, head: &EventHeader) -> LockEvent {
-        let [key, holder, by, reason] = self.event_texts(head);
+    fn to_event(&self, head: &EventHeader) -> (LockEvent, Claimant) {
+        let [key, holder, by, reason, user, owner] = self.event_texts(head);
         let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
-        LockEvent {
+        let event = LockEvent {
             moment: head.id,
             stamp: head.stamp,
             key: Key::copied(key),
@@ -213,7 +260,10 @@ impl ZoneEventLog {
                 by: text(by),
                 reason: text(reason),
             }),
-        }
+        };
+        let user = Bytes::copy_from_slice(user);
+        let owner = Bytes::copy_from_slice(owner);
+        (event, Claimant { user, owner })
     }
 
     /// Adds the event of a claim for one of its locks, and returns its position.
@@ -224,9 +274,9 @@ impl ZoneEventLog {
         mode: Mode,
         machine: &Machine,
     ) -> EventId {
-        let cause = event.cause;
-        let (by, reason) = cause.map_or(("", ""), |cause| (&cause.by, &cause.reason));
-        let texts = [key, event.holder, by.as_bytes(), reason.as_bytes()];
+        let by = event.cause.map_or("", |cause| &cause.by).as_bytes();
+        let reason = event.cause.map_or("", |cause| &cause.reason).as_bytes();
+        let texts = [key, event.holder, by, reason, event.user, event.owner];
         self.recorded += 1;
         let last = self
             .headers
@@ -259,7 +309,7 @@ impl ZoneEventLog {
             mode,
             delay_ms: event.delay_ms,
             page,
-            offset: at,
+            offset: u16::try_from(at).unwrap_or(u16::MAX),
             lens: texts.map(|text| u16::try_from(text.len()).unwrap_or_default()),
         });
         EventId { slot, number }
@@ -288,6 +338,7 @@ pub(in crate::machine) struct ClaimEvent<'a> {
     pub(in crate::machine) since: ClusterTime,
     pub(in crate::machine) holder: &'a [u8],
     pub(in crate::machine) user: &'a [u8],
+    pub(in crate::machine) owner: &'a [u8],
     pub(in crate::machine) cause: Option<&'a Cause>,
     pub(in crate::machine) details: EventDetails,
 }
@@ -302,7 +353,7 @@ struct EventWriter<'a> {
 impl EventWriter<'_> {
     fn push(&mut self, event: &ClaimEvent<'_>, key: &[u8], mode: Mode, machine: &Machine) {
         let id = self.log.push(event, key, mode, machine);
-        let record = || machine.lock_event_record(id, event, (key, mode));
+        let record = || machine.lock_event_record(id, event, key, mode);
         self.recorder.push(self.zone, machine, record);
     }
 }
@@ -325,6 +376,9 @@ impl Machine {
     ) {
         self.record_grant_event_filtered(at, kind, explanation, |_| true);
         self.record_hold_time(at, kind);
+        if kind == LockEventKind::Freed {
+            self.record_closure_by_grant(at);
+        }
     }
 
     /// Records an event for some locks of a grant.
@@ -352,6 +406,7 @@ impl Machine {
                 },
                 holder: machine.holder_name(grant),
                 user: machine.user_name(grant.user),
+                owner: grant.owner_name(),
                 cause: explanation.cause.as_ref(),
                 details: EventDetails {
                     attempt: (explanation.details.attempt)
@@ -394,6 +449,7 @@ impl Machine {
                 since: machine.stamp,
                 holder: holder.unwrap_or(&command.principal),
                 user: &command.principal,
+                owner: &[],
                 cause: cause.as_ref(),
                 details: EventDetails::NONE,
             };
@@ -428,7 +484,8 @@ impl Machine {
                 delay_ms: 0,
                 since: ticket.since,
                 holder: machine.waiter_name(ticket),
-                user: machine.user_of_claim(ticket).map_or(&[], |user| &user.name),
+                user: machine.waiter_user_name(ticket),
+                owner: ticket.owner_name(),
                 cause: (explanation.cause.as_ref()).filter(|_| machine.records_outcomes()),
                 details: explanation.details,
             };

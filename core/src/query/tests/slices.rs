@@ -117,3 +117,39 @@ fn a_page_of_events_ends_before_those_that_are_forgotten_meanwhile() {
     query.after = Some(page.upto);
     assert!(list_lock_events(&state.0, ZONE, &query, &PermittedLocks::ALL).is_cut);
 }
+
+#[test]
+fn owners_stay_with_their_events_and_count_for_the_size_of_a_page() {
+    use crate::base::limits::{HISTORY_ANSWER_BYTES, HISTORY_PAGE_MAX};
+    let mut state = ChangingMachine(Machine::new(), 0);
+    for number in 0..HISTORY_PAGE_MAX {
+        let key = Key::from_path(&alloc::format!("{number:01000}")).unwrap();
+        let owner = alloc::format!("{number:0128}");
+        let locks = LockSet::one(key, Mode::Exclusive).with_owner(Some(owner.into()));
+        state.apply(Operation::Acquire(Acquire::of(locks, Lifetime::Static)));
+    }
+    for after in [None, Some(EventId::default())] {
+        let of = Scope::Locks {
+            prefix: Bytes::new(),
+            selector: None,
+        };
+        let query = EventQuery {
+            of,
+            after,
+            limit: HISTORY_PAGE_MAX,
+        };
+        let page = state.search(
+            |it, at, budget| it.poll_lock_events(&query, at, budget),
+            (0, |_| ()),
+        );
+        let mut bytes = 0;
+        for (event, claimant) in page.events() {
+            assert_eq!(claimant.owner, event.key.path().unwrap()[1000 - 128..]);
+            bytes += event.key.as_bytes().len() + claimant.owner.len();
+        }
+        assert!(
+            (HISTORY_ANSWER_BYTES - 2000..=HISTORY_ANSWER_BYTES).contains(&bytes),
+            "{bytes}"
+        );
+    }
+}

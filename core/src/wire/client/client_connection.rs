@@ -23,8 +23,8 @@ use crate::protocol::answer::{Answer, Blocker};
 use crate::protocol::command::RetryIdentity;
 use crate::protocol::lock_set::LockSet;
 use crate::query::{
-    EventPage, ItemView, LimitView, LockEvent, LockView, Page, PositionView, QueueView, RowPage,
-    SessionContents, Verdict, WaiterView,
+    Claimant, DetailedEventPage, EventPage, ItemView, LimitView, LockEvent, LockView, Page,
+    PositionView, QueueView, RowPage, SessionContents, Verdict, WaiterView,
 };
 use crate::wire::codes::{self, Outcome};
 use alloc::boxed::Box;
@@ -124,7 +124,7 @@ pub enum ServerMessage {
     /// Events of locks.
     Events {
         /// The events, and where to continue.
-        page: EventPage,
+        page: DetailedEventPage,
         /// The last slot that the server has applied.
         slot: Slot,
         /// The cluster's time at that slot.
@@ -256,6 +256,7 @@ pub struct ClientConnection {
     waiters: Vec<WaiterView>,
     locks: Vec<LockView>,
     events: Vec<LockEvent>,
+    claimants: Vec<Claimant>,
     /// Whether the answer has an event of a kind that this version does not know.
     is_event_skipped: bool,
     servers: Vec<ServerRow>,
@@ -441,6 +442,7 @@ impl ClientConnection {
         self.waiters.clear();
         self.locks.clear();
         self.events.clear();
+        self.claimants.clear();
         self.is_event_skipped = false;
         self.row_error = None;
         self.servers.clear();
@@ -482,13 +484,27 @@ impl ClientConnection {
             n::GRANT_ROW => self.session_rows.add_grant(registers)?,
             n::TICKET_ROW => self.session_rows.add_waiting_claim(registers)?,
             n::EVENT_ROW => match lock_events::read_lock_event(registers)? {
-                Some(transition) => self.events.push(transition),
+                Some(event) => {
+                    self.claimants.push(Fields::get_fields(registers)?);
+                    self.events.push(event);
+                }
                 None => self.is_event_skipped = true,
             },
             _ => self.servers.push(Fields::get_fields(registers)?),
         }
         self.registers.clear_row();
         Ok(())
+    }
+
+    fn take_event_page(&mut self) -> Result<DetailedEventPage, RegisterError> {
+        let page = EventPage {
+            upto: Field::get(&self.registers, n::MOMENT)?,
+            // The caller must then read the locks themselves.
+            is_cut: self.registers.flag(n::CUT)? || self.is_event_skipped,
+            transitions: core::mem::take(&mut self.events),
+        };
+        let claimants = core::mem::take(&mut self.claimants);
+        Ok(DetailedEventPage::new(page, claimants))
     }
 
     fn decode_message(&mut self, end: u16) -> Result<ServerMessage, RegisterError> {
@@ -531,12 +547,7 @@ impl ClientConnection {
             n::WATCH => ServerMessage::Events {
                 slot: Field::get(registers, n::LOG_INDEX)?,
                 stamp: Field::get(registers, n::AGREED_TIME_NS)?,
-                page: EventPage {
-                    upto: Field::get(registers, n::MOMENT)?,
-                    // The caller must then read the locks themselves.
-                    is_cut: registers.flag(n::CUT)? || self.is_event_skipped,
-                    transitions: core::mem::take(&mut self.events),
-                },
+                page: self.take_event_page()?,
             },
             n::LIST_LIMITS | n::LIST_ITEMS | n::LIST_QUEUES => {
                 let more = registers.flag(n::MORE)?;

@@ -1,13 +1,14 @@
 //! Encodes and decodes events of locks: the question, and a row for each event.
 
-use super::fields::{Field, Fields, put_rows};
+use super::fields::{Field, Fields};
 use super::stream_registers::{RegisterError, Registers, bad_value};
-use super::{opcodes as n, put_fixed, put_flag, put_int};
+use super::{opcodes as n, put_execute, put_fixed, put_flag, put_int};
 use crate::base::ids::{Fence, Slot, TicketId};
 use crate::base::limits::HISTORY_PAGE_MAX;
 use crate::node::input::{Watch, WatchTarget};
 use crate::query::{
-    Claim, EventId, EventPage, EventQuery, LockEvent, LockEventKind, Scope, Selector,
+    Claim, Claimant, DetailedEventPage, EventId, EventQuery, LockEvent, LockEventKind, Scope,
+    Selector,
 };
 use bytes::{Buf, BufMut, BytesMut};
 
@@ -39,6 +40,10 @@ fields! {
         holder: [HOLDER]
         cause: REASON
     }
+}
+
+fields! {
+    Claimant { user: [USERNAME] owner: [OWNER] }
 }
 
 impl Field for LockEventKind {
@@ -153,8 +158,12 @@ pub(super) fn put_event_query<B: BufMut>(out: &mut B, query: &EventQuery) -> u16
     n::WATCH
 }
 
-pub(super) fn put_event_page(out: &mut BytesMut, page: &EventPage) {
-    put_rows(out, &page.transitions, n::EVENT_ROW);
+pub(super) fn put_event_page(out: &mut BytesMut, page: &DetailedEventPage) {
+    for (event, claimant) in page.events() {
+        event.put_fields(out);
+        claimant.put_fields(out);
+        put_execute(out, n::EVENT_ROW);
+    }
     put_flag(out, n::CUT, page.is_cut);
     page.upto.put(out, n::MOMENT);
 }

@@ -6,6 +6,7 @@ use crate::args::{
 };
 use crate::commands::inspect::ls::read_with_reserved_locks;
 use crate::connect::native_client::connect_client;
+use crate::output::blockers::rows_have_users;
 use crate::output::client_errors::tolerate_outage;
 use crate::output::duration::{format_duration, to_millis};
 use crate::output::escape::terminal_safe_text;
@@ -13,13 +14,16 @@ use crate::output::exit::Exit;
 use crate::output::lock_fields::{
     add_mode_to_json, format_event_cause, format_lock_name, format_mode,
 };
+use crate::output::lock_view::format_holder_names;
 use crate::output::print::{OutputFormat, print_lines};
 use crate::output::table::TablePrinter;
+use crate::output::text::utf8_lossy;
 use bytes::Bytes;
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{
-    Claim, ClusterTime, EventId, EventPage, Key, LockEvent, LockEventKind, Scope, Seen, Selector,
+    Claim, Claimant, ClusterTime, DetailedEventPage, EventId, Key, LockEvent, LockEventKind, Scope,
+    Seen, Selector,
 };
 use tenure_core::protocol::key::encode_path_prefix;
 
@@ -64,7 +68,7 @@ pub(crate) async fn watch_events(watch: &WatchArgs) -> Result<(), Exit> {
     .await?;
     let mut table = event_table();
     loop {
-        match watching.next().await {
+        match watching.next_detailed().await {
             Ok(seen) => print_events(&seen, &mut table, watch.view.output)?,
             Err(error) => tolerate_outage(&error)?,
         }
@@ -88,25 +92,26 @@ impl EventScopeArgs {
 
 /// Prints events, the oldest first.
 pub(super) fn print_events(
-    seen: &Seen<EventPage>,
+    seen: &Seen<DetailedEventPage>,
     table: &mut TablePrinter<7>,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    let (page, now) = (&seen.value, seen.stamp);
+    let page = &seen.value;
+    let now = seen.stamp;
     if page.is_cut {
         eprintln!("tenure: the server no longer has some earlier events");
     }
-    let events = page.transitions.iter();
+    let events = page.events();
     match output {
         OutputFormat::Table => {
-            let mut rest = events.clone();
-            let visible = events.filter(|event| {
+            let mut rest = page.transitions.iter();
+            let visible = events.filter(|(event, _)| {
                 rest.next();
                 !is_dequeued_by_grant(event, rest.as_slice())
             });
-            table.print_page(visible.map(|event| event_row(event, now)))
+            table.print_page(visible.map(|(event, by)| event_row(event, by, now)))
         }
-        OutputFormat::Json => print_lines(events.map(|event| event_to_json(event, now))),
+        OutputFormat::Json => print_lines(events.map(|(event, by)| event_to_json(event, by, now))),
     }
 }
 
@@ -125,7 +130,7 @@ pub(super) fn event_table() -> TablePrinter<7> {
     TablePrinter::new(["AGO", "EVENT", "LOCK", "MODE", "CLAIM", "HOLDER", "WHY"])
 }
 
-fn event_row(event: &LockEvent, now: ClusterTime) -> [String; 7] {
+fn event_row(event: &LockEvent, claimant: &Claimant, now: ClusterTime) -> [String; 7] {
     let claim = match event.claim {
         Claim::Grant(fence) => format!("fence {fence}"),
         Claim::Ticket(ticket) => format!("ticket {ticket}"),
@@ -136,7 +141,10 @@ fn event_row(event: &LockEvent, now: ClusterTime) -> [String; 7] {
         format_lock_name(&event.key),
         format_mode(event.mode),
         claim,
-        terminal_safe_text(&event.holder),
+        match rows_have_users() {
+            true => format_holder_names(&event.holder, &claimant.user, &claimant.owner),
+            false => terminal_safe_text(&event.holder),
+        },
         event
             .cause
             .as_ref()
@@ -145,24 +153,29 @@ fn event_row(event: &LockEvent, now: ClusterTime) -> [String; 7] {
     ]
 }
 
-fn event_to_json(event: &LockEvent, now: ClusterTime) -> Value {
+fn event_to_json(event: &LockEvent, claimant: &Claimant, now: ClusterTime) -> Value {
     let (fence, ticket) = match event.claim {
         Claim::Grant(fence) => (Some(fence.get()), None),
         Claim::Ticket(ticket) => (None, Some(ticket.to_string())),
     };
     let cause = event.cause.as_ref();
-    let value = json!({
+    let mut value = json!({
         "event": event.what.name(),
         "lock": event.key.to_string(),
-        "holder": crate::output::text::utf8_lossy(&event.holder),
+        "holder": utf8_lossy(&event.holder),
         "fence": fence,
         "ticket": ticket,
         "lock_delay_ms": event.delay_ms,
-        "by": cause.map(|cause| crate::output::text::utf8_lossy(&cause.by)),
-        "reason": cause.map(|cause| crate::output::text::utf8_lossy(&cause.reason)),
+        "by": cause.map(|cause| utf8_lossy(&cause.by)),
+        "reason": cause.map(|cause| utf8_lossy(&cause.reason)),
         "at": event.moment.to_string(),
         "age_ms": to_millis(now.since(event.stamp)),
     });
+    for (field, name) in [("user", &claimant.user), ("owner", &claimant.owner)] {
+        if !name.is_empty() {
+            value[field] = utf8_lossy(name).into();
+        }
+    }
     add_mode_to_json(value, event.mode)
 }
 

@@ -23,7 +23,7 @@ use std::time::Duration;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::node::input::{ClientRequest, Watch, WatchTarget};
 use tenure_core::node::output::{Failure, Reply};
-use tenure_core::query::{EventId, EventPage, EventQuery};
+use tenure_core::query::{DetailedEventPage, EventId, EventQuery};
 use tenure_rt::clock::millis;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, select, spawn};
@@ -188,7 +188,7 @@ async fn poll_events(
     }
 }
 
-fn format_events(page: &EventPage, now: ClusterTime) -> String {
+fn format_events(page: &DetailedEventPage, now: ClusterTime) -> String {
     let mut text = String::new();
     if page.is_cut {
         text.push_str(CUT);
@@ -196,9 +196,10 @@ fn format_events(page: &EventPage, now: ClusterTime) -> String {
             text.push_str(&heartbeat_comment(page.upto));
         }
     }
-    for event in &page.transitions {
-        let (id, name) = (event.moment, event.what.name());
-        let body = serde_json::to_string(&EventBody::of(event, now));
+    for (event, claimant) in page.events() {
+        let id = event.moment;
+        let name = event.what.name();
+        let body = serde_json::to_string(&EventBody::of(event, claimant, now));
         let body = body.expect("an event is always JSON");
         write!(text, "id: {id}\nevent: {name}\ndata: {body}\n\n").expect("a string takes all");
     }

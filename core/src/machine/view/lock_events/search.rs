@@ -1,6 +1,6 @@
 //! Searches the events of a zone, in slices.
 
-use super::{EventHeader, EventPage, LockEvent, ZoneEventLog};
+use super::{Claimant, DetailedEventPage, EventHeader, EventPage, LockEvent, ZoneEventLog};
 use crate::base::ids::ZoneId;
 use crate::base::limits::{HISTORY_ANSWER_BYTES, HISTORY_PAGE_MAX};
 use crate::machine::{Machine, ReadBudget};
@@ -19,6 +19,7 @@ pub(crate) struct EventSearch {
     /// The last event that was visited.
     visited: Option<EventId>,
     found: Vec<LockEvent>,
+    claimants: Vec<Claimant>,
     bytes: usize,
     is_truncated: bool,
 }
@@ -38,6 +39,7 @@ impl EventSearch {
             end: EventId::end_of(machine.applied),
             visited: None,
             found: Vec::new(),
+            claimants: Vec::new(),
             bytes: 0,
             is_truncated: false,
         }
@@ -49,7 +51,7 @@ impl EventSearch {
         machine: &Machine,
         (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
         budget: &mut ReadBudget,
-    ) -> Poll<EventPage> {
+    ) -> Poll<DetailedEventPage> {
         let none = ZoneEventLog::default();
         let history = machine.zone_event_log(self.zone);
         let forgotten = history.map_or(machine.event_logs.since, ZoneEventLog::last_evicted_event);
@@ -62,6 +64,7 @@ impl EventSearch {
             let heads = history.headers.range(..earlier).rev();
             let is_full = ready!(self.collect_events((history, heads), (is_meant, passes), budget));
             self.found.reverse();
+            self.claimants.reverse();
             // A client that asked for this many knows that there may be earlier ones.
             self.is_truncated = EventId::default() < forgotten && !is_full;
             return Poll::Ready(self.build_page(end));
@@ -96,7 +99,9 @@ impl EventSearch {
                     return Poll::Ready(true);
                 }
                 budget.charge_row(head.text_len());
-                self.found.push(history.to_event(head));
+                let (event, claimant) = history.to_event(head);
+                self.found.push(event);
+                self.claimants.push(claimant);
             }
             self.visited = Some(head.id);
             ready!(budget.yield_if_exhausted());
@@ -104,12 +109,13 @@ impl EventSearch {
         Poll::Ready(false)
     }
 
-    fn build_page(&mut self, upto: EventId) -> EventPage {
-        EventPage {
+    fn build_page(&mut self, upto: EventId) -> DetailedEventPage {
+        let page = EventPage {
             transitions: core::mem::take(&mut self.found),
             upto,
             is_cut: self.is_truncated,
-        }
+        };
+        DetailedEventPage::new(page, core::mem::take(&mut self.claimants))
     }
 }
 
@@ -124,5 +130,6 @@ impl Machine {
     ) -> EventPage {
         let mut search = EventSearch::new(self, zone, after, limit);
         ReadBudget::run_to_completion(|budget| search.resume(self, (&is_meant, 1), budget))
+            .into_page()
     }
 }

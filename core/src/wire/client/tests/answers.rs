@@ -8,7 +8,7 @@ use crate::base::ids::{Slot, Version};
 use crate::base::time::ClusterTime;
 use crate::node::output::{Failure, Reply};
 use crate::protocol::answer::{Answer, Grant, Refusal, Table};
-use crate::query::{DryRun, EventPage, Page, SessionContents, Verdict};
+use crate::query::{DetailedEventPage, DryRun, EventPage, Page, SessionContents, Verdict};
 use crate::wire::codes;
 use proptest::prelude::*;
 
@@ -99,8 +99,8 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
         ("explained_do_no_harm", "explain", Reply::DryRun { outcome: DryRun::Do { ends: vec![] }, slot, stamp }),
         ("explained_fail", "explain", Reply::DryRun { outcome: DryRun::Fail(Refusal::Held { by: blockers() }), slot, stamp }),
         ("place_of_nobody", "place_stale", Reply::Position { place: None, slot, stamp }),
-        ("past", "history", Reply::Events { page: event_page(), slot, stamp }),
-        ("past_of_nothing", "watch", Reply::Events { page: EventPage { transitions: vec![], is_cut: false, ..event_page() }, slot, stamp }),
+        ("past", "history", Reply::Events { page: DetailedEventPage::new(event_page(), vec![]), slot, stamp }),
+        ("past_of_nothing", "watch", Reply::Events { page: DetailedEventPage::new(EventPage { transitions: vec![], is_cut: false, ..event_page() }, vec![]), slot, stamp }),
         ("belongings", "belongings", Reply::SessionContents { contents: Ok(session_contents(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])], slot }),
         ("belongings_none", "belongings", Reply::SessionContents { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..session_contents(vec![]) }), tokens: vec![], slot }),
         ("servers", "servers", Reply::Servers { nodes, leader: Some(NodeId::new(2)), applied: slot, digest: 0xfeed }),

@@ -5,17 +5,19 @@ use super::limits_and_queues::assert_exchanges;
 use super::requests::tags;
 use super::views::lock;
 use super::*;
-use crate::base::ids::{Slot, Version};
+use crate::base::ids::{Slot, TicketId, Version};
 use crate::base::time::ClusterTime;
+use crate::node::input::Admin;
 use crate::node::output::Reply;
 use crate::protocol::answer::Answer;
 use crate::protocol::tag_edit::TagEdit;
-use crate::query::{Page, PoolSearch, Selector};
+use crate::query::{Claimant, DetailedEventPage, EventQuery, Page, PoolSearch, Scope, Selector};
 
 /// Each request, with a reply to it.
 #[rustfmt::skip]
 fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let slot = Slot::new(99);
+    let ticket = TicketId::new(12);
     let decided = |answer, token| Reply::Decided { answer, token, item: None, slot, unheard: None };
     let granted = || decided(Answer::Granted(grant()), Some(Token([6; 32])));
     let edited = || decided(Answer::TagsEdited { version: Version::new(7), old: tags("a"), new: tags("b") }, None);
@@ -23,13 +25,19 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let two = LockSet::alike(["a", "b", "c"].map(path), Mode::Exclusive).unwrap().with_count(Some(2));
     let claim = |locks| ClientRequest::Acquire(Acquire { any: Some(1), wait_ms: 9, ..Acquire::of(locks, Lifetime::Static) });
     let search = PoolSearch { labels: Selector::parse("kind=android").ok(), tolerates: tags("slow"), prefers_first: true, ..PoolSearch::default() };
+    let history = EventQuery { of: Scope::Lock(path("a")), after: None, limit: 1 };
+    let mut events = events::event_page();
+    events.transitions.truncate(1);
+    let events = DetailedEventPage::new(events, vec![Claimant { user: "ann".into(), owner: "qa".into() }]);
     vec![
         ("count", claim(two.clone()), granted()),
         ("count_owned", claim(two.with_owner(Some("qa".into()))), granted()),
         ("label", ClientRequest::edit_tags(TagEdit::labels(path("a"), tags("b")).removing(&["a"]).unwrap()), edited()),
         ("freeze", ClientRequest::edit_tags(TagEdit::taints(Key::for_path_prefix("deploy/").unwrap(), tags("b"))), edited()),
         ("pool", ClientRequest::Read(Query::Pool(search.into())), page()),
+        ("skip", ClientRequest::Admin(Admin::SkipWait { ticket, newer: Fence::new(17) }), decided(Answer::Cancelled { ticket }, None)),
         ("holder", ClientRequest::Read(Query::Holder { fence: Fence::new(17) }), page()),
+        ("claimant", ClientRequest::Read(Query::Events(history)), Reply::Events { page: events, slot, stamp: ClusterTime::from_nanos(1 << 40) }),
     ]
 }
 

@@ -10,7 +10,7 @@ use crate::connect::native_client::connect_client;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, warn_if_stale};
 use std::time::Duration;
-use tenure_client::{EventId, EventPage, EventQuery, Seen};
+use tenure_client::{DetailedEventPage, EventId, EventQuery, Seen};
 use tenure_rt::clock;
 
 /// How long the HTTP port may be silent, without `--patience`. A firewall may open only the native one.
@@ -25,9 +25,7 @@ pub(super) async fn print_last_events(args: &HistoryArgs) -> Result<(), Exit> {
         Ok(_) => "the history on disk lacks some of them".to_owned(),
         Err(exit) => exit.message,
     };
-    eprintln!(
-        "tenure: these events are from a server's memory, without time of day and user: {reason}"
-    );
+    eprintln!("tenure: these events are from a server's memory, without time of day: {reason}");
     print_page(args, &seen)?;
     if count >= args.limit.unwrap_or(EVENTS_DEFAULT) {
         eprintln!("tenure: these are the last {count} events; --limit shows more");
@@ -66,7 +64,10 @@ pub(super) async fn print_events_after(args: &HistoryArgs, position: EventId) ->
     Ok(())
 }
 
-async fn read_events(args: &HistoryArgs, after: Option<EventId>) -> Result<Seen<EventPage>, Exit> {
+async fn read_events(
+    args: &HistoryArgs,
+    after: Option<EventId>,
+) -> Result<Seen<DetailedEventPage>, Exit> {
     let client = connect_client(&args.service)?;
     let read = async |selector| {
         let query = EventQuery {
@@ -74,16 +75,14 @@ async fn read_events(args: &HistoryArgs, after: Option<EventId>) -> Result<Seen<
             after,
             limit: args.limit.unwrap_or(EVENTS_DEFAULT),
         };
-        match args.freshness.stale {
-            true => client.history_stale(query).await,
-            false => client.history(query).await,
-        }
+        client.history_detailed(query, args.freshness.stale).await
     };
-    let (selector, format) = (args.of.selector.as_ref(), output_format(args));
+    let selector = args.of.selector.as_ref();
+    let format = output_format(args);
     Ok(read_with_reserved_locks(selector, args.of.kinds, format, read).await?)
 }
 
-fn print_page(args: &HistoryArgs, seen: &Seen<EventPage>) -> Result<(), Exit> {
+fn print_page(args: &HistoryArgs, seen: &Seen<DetailedEventPage>) -> Result<(), Exit> {
     warn_if_stale(seen);
     print_events(seen, &mut event_table(), output_format(args))
 }
