@@ -60,6 +60,10 @@ fn pools_work_during_an_upgrade_and_counts_taints_by_name_and_long_leases_after_
             let server = members.client(member);
             assert_pool_works(&members, member, released.as_os_str());
             run_ok(new, server, "verify staging --owner ann --unless-revoked");
+            for view in ["--at now", "--from 1h", "--stats"] {
+                let past = run_ok(new, server, &format!("history staging {view}"));
+                assert!(past.lines().count() > 1, "{view} at {member}: {past}");
+            }
             for line in OF_LEVEL_5 {
                 let output = run(new, server, line);
                 let errors = String::from_utf8_lossy(&output.stderr);

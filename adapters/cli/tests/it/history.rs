@@ -4,6 +4,8 @@ use crate::ambiguous_lines::shell;
 use crate::commands::{Service, token_of};
 use crate::terminal::Terminal;
 
+mod sharing;
+
 /// Takes a lock and releases it. Returns when the grant has lasted for a millisecond, which the start of
 /// a process takes.
 fn take_and_release(service: &Service, lock: &str, holder: &str) {

@@ -1,16 +1,18 @@
-//! `history`: past events, past holders and waits, and statistics, from the history on a server's disk.
+//! `history`: past events, past holders, waits and closures, and statistics, from the history on a server's disk.
 
 use crate::args::time::{parse_period_end, parse_period_start, parse_time};
-use crate::args::{FreshnessArgs, ServiceArgs, parse_number};
+use crate::args::{FreshnessArgs, ServiceArgs, parse_number, selector_parser};
 use crate::commands::inspect::lock_events::EventScopeArgs;
 use crate::output::exit::Exit;
+use claims::ClaimList;
 use clap::{ArgGroup, Args, ValueEnum};
-use tenure_client::EventId;
+use tenure_client::{EventId, Selector};
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::base::value_parsers::{parse_integer, trim_pasted_value};
 use tenure_server::typed_time::TypedTime;
 
 mod claims;
+mod closures;
 mod events;
 mod local_time;
 mod neighbours;
@@ -22,11 +24,14 @@ mod table;
 
 /// The arguments of `history`.
 #[derive(Debug, Args)]
-#[command(group(ArgGroup::new("subject").args(["of_limit", "of_queue"]).conflicts_with_all(["name", "prefix", "selector"])))]
+#[command(group(ArgGroup::new("subject").args(["of_limit", "of_queue"]).conflicts_with_all(["name", "prefix", "selector", "labels"])))]
 pub(crate) struct HistoryArgs {
     #[command(flatten)]
     of: EventScopeArgs,
-    /// Show who held the locks and who waited in this minute, second or day, such as 14:03, 'yesterday 14:03', 13:50-14:10 or 2h (ago).
+    /// Only the locks that have matching labels at present, such as kind=android.
+    #[arg(long, value_name = "CONDITION", value_parser = selector_parser(), overrides_with = "labels", conflicts_with = "name")]
+    labels: Option<Selector>,
+    /// Show who held the locks, who waited and what closed them in this minute, second or day, such as 14:03, 'yesterday 14:03', 13:50-14:10 or 2h (ago).
     #[arg(long, value_name = "TIME", value_parser = parse_time, allow_hyphen_values = true, conflicts_with_all = ["from", "to", "since"])]
     at: Option<TypedTime>,
     /// Begin at this time, written as for --at.
@@ -61,7 +66,10 @@ pub(crate) struct HistoryArgs {
     /// Print one row for each grant, instead of events.
     #[arg(long, conflicts_with = "stats")]
     holders: bool,
-    /// Print the number of grants and failed waits, wait and hold times, and the locks with the most waiting. Default period: 1h.
+    /// Print one row for each time in which a taint, a minimum time, a lock delay or a rate kept claims out.
+    #[arg(long, conflicts_with_all = ["waits", "holders", "stats", "fence", "item"])]
+    closed: bool,
+    /// Print the number of grants, failed waits and refusals, wait and hold times, the utilisation, and the locks with the most waiting. Default period: 1h.
     #[arg(long, conflicts_with = "limit")]
     stats: bool,
     /// Only the claims that this limit counts.
@@ -70,7 +78,7 @@ pub(crate) struct HistoryArgs {
     /// Only the items of this work queue.
     #[arg(long, value_name = "NAME")]
     of_queue: Option<String>,
-    /// Maximum number of rows. Default: the last 20 events; all rows with --from, --at, --holders, --waits or CSV.
+    /// Maximum number of rows. Default: the last 20 events; all rows with --from, --at, --holders, --waits, --closed or CSV.
     #[arg(long, short = 'n', value_name = "N", value_parser = parse_row_count)]
     limit: Option<usize>,
     #[command(flatten)]
@@ -111,9 +119,11 @@ pub(crate) async fn print_history(args: &HistoryArgs) -> Result<(), Exit> {
     if args.stats {
         statistics::print_statistics(args).await
     } else if args.waits {
-        claims::print_waits(args).await
+        claims::print_list(args, ClaimList::Waits).await
+    } else if args.closed {
+        claims::print_list(args, ClaimList::Closures).await
     } else if args.holders {
-        claims::print_grants(args).await
+        claims::print_list(args, ClaimList::Grants).await
     } else if args.at.is_some() {
         claims::print_moment(args).await
     } else if args.start().is_some()
@@ -159,15 +169,17 @@ impl HistoryArgs {
             || self.of.kinds.reserved
             || self.stats
             || self.waits
+            || self.closed
             || self.has_claim_filter()
     }
 
     /// Whether it asks for more than the events in a server's memory can tell.
     fn needs_disk(&self) -> bool {
         let is_csv = self.output == HistoryFormat::Csv;
-        let is_other_view = self.holders || self.waits || self.stats;
+        let is_other_view = self.holders || self.waits || self.closed || self.stats;
         self.to.is_some()
             || self.user.is_some()
+            || self.labels.is_some()
             || self.has_claim_filter()
             || is_other_view
             || is_csv

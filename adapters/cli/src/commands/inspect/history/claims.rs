@@ -1,8 +1,9 @@
-//! Prints who held locks and who waited, at a time or during a period.
+//! Prints who held locks, who waited and what closed them, at a time or during a period.
 
+use super::closures::{CLOSURE_FIELDS, closure_columns};
 use super::neighbours::describe_neighbours;
 use super::pages::Pages;
-use super::rows::{RowPrinter, format_row_cause, format_row_mode, lock_column};
+use super::rows::{RowPrinter, format_row_cause, format_row_mode, format_row_user, lock_column};
 use super::table::{Column, ColumnKind};
 use super::{HistoryArgs, HistoryFormat};
 use crate::output::duration::format_optional_duration;
@@ -30,6 +31,7 @@ const GRANT_FIELDS: &[&str] = &[
     "outcome",
     "item",
     "attempt",
+    "owner",
 ];
 const WAIT_FIELDS: &[&str] = &[
     "lock",
@@ -45,74 +47,86 @@ const WAIT_FIELDS: &[&str] = &[
     "ticket",
     "by",
     "reason",
+    "owner",
 ];
 
-pub(super) async fn print_grants(args: &HistoryArgs) -> Result<(), Exit> {
-    let mut pages = Pages::open(args, "grants", &[]).await?;
-    let printer = RowPrinter::new(args.output, grant_columns(args), GRANT_FIELDS);
-    let count = print_rows(&mut pages, args.limit, printer).await?;
+/// A list of intervals.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum ClaimList {
+    Grants,
+    Waits,
+    Closures,
+}
+
+impl ClaimList {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Grants => "grants",
+            Self::Waits => "waits",
+            Self::Closures => "closures",
+        }
+    }
+}
+
+pub(super) async fn print_list(args: &HistoryArgs, list: ClaimList) -> Result<(), Exit> {
+    let mut pages = Pages::open(args, list.name(), &[]).await?;
+    let count = print_rows(args, list, &mut pages).await?;
     pages.print_period();
     pages.print_warnings(true).await;
-    if count == 0 && args.at.is_some() && args.output == HistoryFormat::Table {
-        eprintln!(
-            "tenure: {}",
-            describe_neighbours(args, pages.period()).await
-        );
+    let lacks_holder = list == ClaimList::Grants && count == 0;
+    if lacks_holder && args.at.is_some() && args.output == HistoryFormat::Table {
+        let neighbours = describe_neighbours(args, pages.period()).await;
+        eprintln!("tenure: {neighbours}");
     }
     Ok(())
 }
 
-pub(super) async fn print_waits(args: &HistoryArgs) -> Result<(), Exit> {
-    let mut pages = Pages::open(args, "waits", &[]).await?;
-    let printer = RowPrinter::new(args.output, wait_columns(args), WAIT_FIELDS);
-    print_rows(&mut pages, args.limit, printer).await?;
-    pages.print_period();
-    pages.print_warnings(true).await;
-    Ok(())
-}
-
-/// Prints the holders, and below them the waits. Released scripts expect only holders in JSON and CSV.
+/// Prints the holders, the waits and the closures. Released scripts expect only holders in JSON and CSV.
 pub(super) async fn print_moment(args: &HistoryArgs) -> Result<(), Exit> {
-    print_grants(args).await?;
+    print_list(args, ClaimList::Grants).await?;
     if args.fence.or(args.item).is_some() {
         return Ok(());
     }
-    let mut pages = Pages::open(args, "waits", &[]).await?;
-    let has_waits = match pages.peek().await {
-        Ok(page) => !array_or_empty(&page["waits"]).is_empty(),
-        Err(exit) => {
-            eprintln!(
-                "tenure: the waits of that time are not shown: {}",
-                exit.message
-            );
-            false
+    for (list, hint) in [
+        (ClaimList::Waits, "claims also waited then: --waits"),
+        (ClaimList::Closures, "locks were closed then: --closed"),
+    ] {
+        let name = list.name();
+        let mut pages = Pages::open(args, name, &[]).await?;
+        match pages.peek().await.map_err(|exit| exit.message) {
+            Ok(page) if array_or_empty(&page[name]).is_empty() => {}
+            Ok(_) if args.output == HistoryFormat::Table => {
+                print_line("")?;
+                print_rows(args, list, &mut pages).await?;
+            }
+            Ok(_) => eprintln!("tenure: {hint} lists them"),
+            Err(error) => eprintln!("tenure: the {name} of that time are not shown: {error}"),
         }
-    };
-    if has_waits && args.output == HistoryFormat::Table {
-        print_line("")?;
-        print_rows(
-            &mut pages,
-            args.limit,
-            RowPrinter::new(args.output, wait_columns(args), WAIT_FIELDS),
-        )
-        .await?;
-    } else if has_waits {
-        eprintln!("tenure: claims also waited then: --waits lists them");
     }
     Ok(())
 }
 
 /// Returns the number of rows.
 async fn print_rows(
+    args: &HistoryArgs,
+    list: ClaimList,
     pages: &mut Pages<'_>,
-    limit: Option<usize>,
-    mut printer: RowPrinter,
 ) -> Result<usize, Exit> {
+    let mut printer = match list {
+        ClaimList::Grants => RowPrinter::new(args.output, grant_columns(args), GRANT_FIELDS),
+        ClaimList::Waits => RowPrinter::new(args.output, wait_columns(args), WAIT_FIELDS),
+        ClaimList::Closures => RowPrinter::new(args.output, closure_columns(), CLOSURE_FIELDS),
+    };
+    let limit = args.limit;
     let mut count = 0;
     let mut has_unknown_outcome = false;
     while limit.is_none_or(|limit| count < limit)
-        && let Some(rows) = pages.next_rows(limit.map(|limit| limit - count)).await?
+        && let Some(mut rows) = pages.next_rows(limit.map(|limit| limit - count)).await?
     {
+        if list == ClaimList::Waits && args.output == HistoryFormat::Table {
+            let tickets = rows.chunk_by(|one, next| one["ticket"] == next["ticket"]);
+            rows = tickets.filter_map(merge_rows_of_ticket).collect();
+        }
         printer.print(&rows)?;
         count += rows.len();
         has_unknown_outcome |= rows.iter().any(|row| row["outcome"] == "unknown");
@@ -120,7 +134,7 @@ async fn print_rows(
     if pages.has_more() {
         eprintln!(
             "tenure: later {} follow; without --limit all are printed",
-            pages.list_name()
+            list.name()
         );
     }
     if has_unknown_outcome {
@@ -129,6 +143,14 @@ async fn print_rows(
         );
     }
     Ok(count)
+}
+
+/// The first row that tells how the whole wait ended, with the number of `other_locks`.
+fn merge_rows_of_ticket(rows: &[Value]) -> Option<Value> {
+    let rank = |row: &&Value| (row["outcome"] != "skipped", row["waited_ms"].as_u64());
+    let mut row = rows.iter().rev().max_by_key(rank)?.clone();
+    row["other_locks"] = (rows.len() - 1).into();
+    Some(row)
 }
 
 fn grant_columns(args: &HistoryArgs) -> Vec<Column> {
@@ -147,10 +169,7 @@ fn grant_columns(args: &HistoryArgs) -> Vec<Column> {
             "HELD",
             ColumnKind::Optional(|row| format_optional_duration(row["held_ms"].as_u64())),
         ),
-        (
-            "USER",
-            ColumnKind::Optional(|row| safe_json_text(&row["user"])),
-        ),
+        ("USER", ColumnKind::Optional(format_row_user)),
         (
             "ITEM",
             ColumnKind::Optional(|row| safe_json_text(&row["item"])),
@@ -185,10 +204,7 @@ fn wait_columns(args: &HistoryArgs) -> Vec<Column> {
             "OUTCOME",
             ColumnKind::Fixed(|row| format_outcome(row, "still waiting")),
         ),
-        (
-            "USER",
-            ColumnKind::Optional(|row| safe_json_text(&row["user"])),
-        ),
+        ("USER", ColumnKind::Optional(format_row_user)),
         ("MODE", ColumnKind::Optional(format_row_mode)),
         (
             "TICKET",

@@ -1,7 +1,8 @@
 //! Prints past events.
 
+use super::closures::find_freeze_events;
 use super::pages::Pages;
-use super::rows::{RowPrinter, format_row_cause, format_row_mode, lock_column};
+use super::rows::{RowPrinter, format_row_cause, format_row_mode, format_row_user, lock_column};
 use super::table::{Column, ColumnKind};
 use super::{EVENTS_DEFAULT, HistoryArgs, HistoryFormat};
 use crate::output::exit::Exit;
@@ -30,6 +31,7 @@ const FIELDS: &[&str] = &[
     "at",
     "outcome",
     "attempt",
+    "owner",
 ];
 /// The fields that every event has in JSON, as with `watch`.
 const NULL_IF_ABSENT: [&str; 4] = ["fence", "ticket", "by", "reason"];
@@ -44,11 +46,16 @@ pub(super) struct LastEvents<'a> {
 pub(super) async fn print_first_events(args: &HistoryArgs) -> Result<(), Exit> {
     let mut pages = Pages::open(args, "events", &[]).await?;
     let mut printer = event_printer(args);
+    let mut freezes = find_freeze_events(args, None).await;
     let mut left = args.limit;
     while left != Some(0)
         && let Some(events) = pages.next_rows(left).await?
     {
-        printer.print(&prepare_events(&events, args.output))?;
+        let mut rows = prepare_events(&events, &mut freezes, args.output);
+        if !pages.has_more() {
+            rows.append(&mut freezes);
+        }
+        printer.print(&rows)?;
         left = left.map(|left| left.saturating_sub(events.len()));
     }
     if pages.has_more() {
@@ -85,7 +92,10 @@ impl LastEvents<'_> {
     }
 
     pub(super) async fn print(&self, args: &HistoryArgs) -> Result<(), Exit> {
-        event_printer(args).print(&prepare_events(&self.events, args.output))?;
+        let first = self.events.first().filter(|_| self.pages.has_more());
+        let mut freezes = find_freeze_events(args, first.and_then(|it| it["time"].as_str())).await;
+        let rows = prepare_events(&self.events, &mut freezes, args.output);
+        event_printer(args).print(&[rows, freezes].concat())?;
         if self.pages.has_more() {
             let count = self.events.len();
             eprintln!("tenure: these are the last {count} events; --limit or --from shows more");
@@ -100,14 +110,17 @@ fn event_printer(args: &HistoryArgs) -> RowPrinter {
     RowPrinter::new(args.output, event_columns(args), FIELDS)
 }
 
-fn prepare_events(events: &[Value], format: HistoryFormat) -> Vec<Value> {
-    let is_hidden = |index: usize| {
-        format == HistoryFormat::Table && is_dequeued_by_grant(&events[index], &events[index..])
-    };
-    let shown = (0..events.len()).filter(|index| !is_hidden(*index));
-    shown
-        .map(|index| with_all_fields(events[index].clone()))
-        .collect()
+/// The rows of `events`, with the `freezes` that came before the last of them.
+fn prepare_events(events: &[Value], freezes: &mut Vec<Value>, format: HistoryFormat) -> Vec<Value> {
+    let mut rows = Vec::new();
+    for (index, event) in events.iter().enumerate() {
+        let earlier = freezes.partition_point(|it| it["time"].as_str() <= event["time"].as_str());
+        rows.extend(freezes.drain(..earlier));
+        if format != HistoryFormat::Table || !is_dequeued_by_grant(event, &events[index..]) {
+            rows.push(with_all_fields(event.clone()));
+        }
+    }
+    rows
 }
 
 fn with_all_fields(mut event: Value) -> Value {
@@ -149,10 +162,7 @@ fn event_columns(args: &HistoryArgs) -> Vec<Column> {
             "HOLDER",
             ColumnKind::Name(|row| safe_json_text(&row["holder"])),
         ),
-        (
-            "USER",
-            ColumnKind::Optional(|row| safe_json_text(&row["user"])),
-        ),
+        ("USER", ColumnKind::Optional(format_row_user)),
         ("MODE", ColumnKind::Optional(format_row_mode)),
         ("CLAIM", ColumnKind::Optional(format_claim)),
         ("WHY", ColumnKind::Reason(format_row_cause)),

@@ -74,6 +74,7 @@ impl<'a> Pages<'a> {
                 "selector",
                 args.of.selector.as_ref().map(ToString::to_string),
             ),
+            ("labels", args.labels.as_ref().map(ToString::to_string)),
             ("limit_name", args.of_limit.clone()),
             ("queue", args.of_queue.clone()),
             ("reserved", flag(args.includes_reserved())),
@@ -202,10 +203,6 @@ impl<'a> Pages<'a> {
         best
     }
 
-    pub(super) const fn list_name(&self) -> &'static str {
-        self.list_name
-    }
-
     pub(super) const fn period(&self) -> &Value {
         &self.period
     }
@@ -304,5 +301,6 @@ fn is_reserved_row(row: &Value) -> bool {
 
 fn is_unknown_request(exit: &Exit) -> bool {
     let has_code = |name: &str| exit.message.ends_with(&format!("({name})"));
-    has_code(codes::NOT_FOUND.name) || has_code(codes::UNKNOWN_FIELD.name)
+    let is_empty_pool = exit.message.contains("these labels");
+    has_code(codes::NOT_FOUND.name) && !is_empty_pool || has_code(codes::UNKNOWN_FIELD.name)
 }

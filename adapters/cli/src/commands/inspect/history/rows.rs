@@ -2,6 +2,7 @@
 
 use super::table::{Column, ColumnKind, RowTable};
 use super::{HistoryArgs, HistoryFormat};
+use crate::output::blockers::rows_have_users;
 use crate::output::csv::{csv_text, print_csv_header, print_csv_row};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
@@ -69,7 +70,10 @@ fn csv_cell(field: &str, value: &Value) -> String {
 
 /// The column of the lock. A terminal does without it if the command names one.
 pub(super) fn lock_column(args: &HistoryArgs) -> Option<Column> {
-    let kind = ColumnKind::Name(|row| format_row_lock(&row["lock"]));
+    let kind = ColumnKind::Name(|row| match row["other_locks"].as_u64() {
+        None | Some(0) => format_row_lock(&row["lock"]),
+        Some(others) => format!("{} (+{others})", format_row_lock(&row["lock"])),
+    });
     let is_needed = args.of.name.is_none() || terminal_width().is_none();
     is_needed.then_some(Column { head: "LOCK", kind })
 }
@@ -97,6 +101,15 @@ pub(super) fn format_row_lock(name: &Value) -> String {
         }
     });
     terminal_safe_text(join_with(std::iter::once(subject).chain(pairs), " "))
+}
+
+/// The user, and on a terminal the owner.
+pub(super) fn format_row_user(row: &Value) -> String {
+    let mut text = safe_json_text(&row["user"]);
+    if row["owner"].is_string() && rows_have_users() {
+        text += &format!(" (owner {})", safe_json_text(&row["owner"]));
+    }
+    text.trim_start().to_owned()
 }
 
 pub(super) fn format_row_mode(row: &Value) -> String {
