@@ -27,13 +27,12 @@ pub(crate) fn is_zone_scoped(path: &str) -> bool {
         "limits",
         "queues",
         "claims:withdraw",
-        "locks:write",
     ]
     .iter();
     let address = path.strip_prefix("/v1/").unwrap_or_default();
     areas.any(|area| {
         let after = address.strip_prefix(area);
-        after.is_some_and(|after| after.is_empty() || after.starts_with('/'))
+        after.is_some_and(|after| after.is_empty() || after.starts_with(['/', ':']))
     })
 }
 
