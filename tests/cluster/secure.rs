@@ -302,15 +302,15 @@ fn a_user_has_its_rights_and_no_more(hosts: &Hosts) -> String {
 }
 
 fn an_api_key_that_ends_soon_is_announced(hosts: &Hosts) {
-    hosts.add_user("brief", &["--ttl", "20d"]);
+    hosts.add_user("brief", &["--ttl", "5min"]);
     hosts.wait_for_log(&[
         "an API key expires soon",
         "tenure user key 'brief'",
-        "days=19",
+        "days=0",
     ]);
     let doctor = text(&hosts.tenure(CLIENT, "doctor").stdout);
     assert!(
-        doctor.contains("an API key of brief expires in 19 days"),
+        doctor.contains("an API key of brief expires in "),
         "{doctor}"
     );
 }

@@ -115,6 +115,7 @@ pub(crate) struct NodeMetrics {
     sampled: Arc<SampledMetrics>,
     disk_full: IntGauge,
     pub(crate) api_key_expiry: IntGauge,
+    pub(crate) api_keys_expiring: IntGauge,
     elections: IntCounter,
     wrong_proofs: IntCounter,
     clock_faults: IntCounter,
@@ -179,6 +180,7 @@ impl NodeMetrics {
                 "tenure_api_key_end_seconds",
                 "Unix time at which the first API key ends; 0 without one.",
             ),
+            api_keys_expiring: gauge("tenure_api_keys_expiring", "API keys that expire soon."),
             elections: counter(
                 "tenure_elections_won_total",
                 "Elections that this server won.",

@@ -276,6 +276,9 @@ pub struct ApiKeyRecord {
     pub user: String,
     /// The agreed time at which the key expires.
     pub until: ClusterTime,
+    /// How long before that it is reported, if its life is short. It is stored apart, and not hashed.
+    #[serde(skip)]
+    warning_secs: Option<u32>,
 }
 
 /// Users with their API keys and rights.
@@ -371,6 +374,7 @@ impl Rights {
             hash,
             user: user.into(),
             until: now.plus(Duration::from_millis(ttl_ms)),
+            warning_secs: None,
         });
         Ok(())
     }
@@ -409,6 +413,10 @@ impl Rights {
             .position(|known| known.eq_ignoring_quota(rule));
         self.rules.remove(found.ok_or(ChangeConflict::NoSuchRule)?);
         Ok(())
+    }
+
+    pub(super) fn retain_zones(&mut self, is_kept: impl Fn(&ZoneId) -> bool) {
+        self.rules.retain(|it| it.right.zone.iter().all(&is_kept));
     }
 
     /// Removes a user's API keys, and the rules for exactly this name, with or without `+*`.

@@ -23,12 +23,14 @@ pub(super) struct KeyExpiryWarnings {
 }
 
 impl KeyExpiryWarnings {
-    /// Sets the metric `ends` to the end of the first key. The leader also logs each key that expires soon, once a day.
+    /// Sets the metric `ends` to the end of the first key, and `soon` to the number of keys that expire soon.
+    /// The leader also logs each of those, once a day.
     pub(super) fn report_expiring_keys(
         &mut self,
         view: &NodeView<'_>,
         now: HostTime,
         ends: &IntGauge,
+        soon: &IntGauge,
     ) {
         let shared = view.machine.shared_config();
         let mark = Some(shared.version());
@@ -36,18 +38,17 @@ impl KeyExpiryWarnings {
             return;
         }
         (self.check_at, self.config_version) = (now.plus(CHECK_EVERY), mark);
-        let keys = shared.rights().keys_in_use(view.time);
+        let mut keys = shared.rights().keys_in_use(view.time);
         let first = keys.iter().map(|key| key.until).min();
         let first = first.map(|until| clock::since_1970() + until.since(view.time));
         ends.set(to_gauge_value(first.unwrap_or_default().as_secs()));
+        keys.retain(|key| key.is_expiring_soon(view.time));
+        soon.set(to_gauge_value(keys.len()));
         if view.role != "leader" {
             return;
         }
         let mut warned_at = BTreeMap::new();
-        for key in keys
-            .into_iter()
-            .filter(|key| key.is_expiring_soon(view.time))
-        {
+        for key in keys {
             let last = self.warned_at.get(&key.hash).copied();
             let last = last.filter(|last| now.since(*last) < DAY);
             warned_at.insert(key.hash, last.unwrap_or(now));

@@ -180,6 +180,8 @@ fn an_api_key_is_told_once_and_kept_as_a_hash() {
             keys.map(|key| key["ends_soon"] == true).collect::<Vec<_>>()
         };
         world.post("/v1/users/ci:key?ttl=29d&only=true").await;
+        assert_eq!(soon().await, [false]);
+        world.post("/v1/users/ci:key?ttl=5min&only=true").await;
         assert_eq!(soon().await, [true]);
         world.post("/v1/users/ci:key").await;
         assert_eq!(soon().await, [false, false]);
@@ -229,6 +231,8 @@ fn a_user_does_not_hear_which_zones_there_are() {
             (Method::GET, "history"),
             (Method::GET, "history/grants"),
             (Method::GET, "history/waits"),
+            (Method::GET, "history/closures"),
+            (Method::GET, "history/statistics?labels=kind=a"),
             (Method::GET, "history/statistics?limit_name=a"),
             (Method::GET, "tickets/7"),
             (Method::POST, "sessions"),
@@ -283,6 +287,7 @@ fn allowed(operation: &str) -> [bool; 4] {
         }
         "editLabels" | "pushItem" | "takeItem" | "withdrawClaim" => [false, true, false, true],
         "editTaints" => [false, true, true, true],
+        "removeZone" => [false, false, false, true],
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
             [false, false, false, true]
         }

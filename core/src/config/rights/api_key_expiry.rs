@@ -2,21 +2,54 @@
 
 use super::{ApiKeyRecord, Rights};
 use crate::base::time::ClusterTime;
+use crate::config::SharedConfig;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-/// How long before its expiry an API key is reported.
-const EXPIRY_WARNING: Duration = Duration::from_hours(30 * 24);
+/// An API key is reported in the last third of its life, but for at most 30 days.
+const WARNING_SECS_MAX: u32 = 30 * 86_400;
+/// Monitoring would miss a shorter warning.
+const WARNING_SECS_MIN: u32 = 300;
 
 impl ApiKeyRecord {
-    /// Whether the key expires within 30 days.
+    /// Whether it is time to replace the key.
     pub fn is_expiring_soon(&self, now: ClusterTime) -> bool {
-        self.until.since(now) <= EXPIRY_WARNING
+        let warning_secs = self.warning_secs.unwrap_or(WARNING_SECS_MAX);
+        self.until.since(now) <= Duration::from_secs(warning_secs.into())
+    }
+}
+
+impl SharedConfig {
+    /// Fits the warning to the life of a key that the change after `before` has added `now`, if any.
+    pub(crate) fn set_warning_of_new_key(&mut self, before: &Self, now: ClusterTime) {
+        if let Some(key) = self.rights.keys.last_mut()
+            && before.rights.keys.iter().all(|it| it.hash != key.hash)
+        {
+            let third = u32::try_from(key.until.since(now).as_secs() / 3).unwrap_or(u32::MAX);
+            key.warning_secs = (third < WARNING_SECS_MAX).then(|| third.max(WARNING_SECS_MIN));
+        }
+    }
+
+    /// The configuration for another group, which may not be able to read the warnings, and sets its own.
+    pub(crate) fn without_key_warnings(&self) -> Self {
+        let mut shared = self.clone();
+        shared.rights.set_key_warnings(&[]);
+        shared
     }
 }
 
 impl Rights {
+    pub(in crate::config) fn key_warnings(&self) -> Vec<Option<u32>> {
+        self.keys.iter().map(|key| key.warning_secs).collect()
+    }
+
+    pub(in crate::config) fn set_key_warnings(&mut self, warnings: &[Option<u32>]) {
+        for (index, key) in self.keys.iter_mut().enumerate() {
+            key.warning_secs = warnings.get(index).copied().flatten();
+        }
+    }
+
     /// When the next API key expires after `now`.
     pub(crate) fn next_api_key_expiry(&self, now: ClusterTime) -> Option<ClusterTime> {
         let ends = self.keys.iter().map(|key| key.until);

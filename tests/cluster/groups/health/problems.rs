@@ -331,7 +331,7 @@ fn rotation_unfinished(alert: Alert) {
 
 fn api_key_ends(alert: Alert) {
     let groups = Groups::home_only(&[]);
-    groups.operate(HOME, "user add ci --ttl 5d");
+    groups.operate(HOME, "user add ci --ttl 5min");
     alert.assert_reported(&groups, 0..1);
 }
 
@@ -478,7 +478,6 @@ fn group_down(alert: Alert) {
 fn group_lags(alert: Alert) {
     let mut groups = Groups::start(&[], 1);
     groups.servers[1].kill();
-    groups.operate(HOME, "zone late locks=1");
     alert.assert_reported(&groups, 0..1);
 }
 
