@@ -152,13 +152,14 @@ Examples:
     /// Manage users, their API keys and their permissions.
     #[command(subcommand)]
     User(user::UserCommand),
-    /// List, create and change zones: separate namespaces for locks.
+    /// List, create, change and remove zones: separate namespaces for locks.
     #[command(after_help = "\
 Examples:
   tenure zone ls                                # list the zones, with their quotas
   tenure zone add shop                          # create a zone without quotas
   tenure zone prod locks=100000 sessions=none   # create a zone, or change its quotas: locks, tickets, sessions
   tenure zone prod state=draining               # refuse new locks, until state=open
+  tenure zone rm prod                           # remove a zone that is draining and empty
   tenure zone prod rate=500                     # allow 500 new locks and sessions a second at each server")]
     Zone(ZoneArgs),
     /// Move zones to their own servers.

@@ -29,6 +29,7 @@ impl Change {
         match self {
             Self::Member(member) => format!("change member {}", member.node),
             Self::Zone { name, .. } => format!("set zone {name}"),
+            Self::RemoveZone(name, _) => format!("remove zone {name}"),
             Self::Policy(policy) => format!(
                 "set members_min={} leader_location={}",
                 policy.members_min, policy.leader_location

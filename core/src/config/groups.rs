@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 mod change;
 mod copy;
 mod founder;
+mod removed_zones;
 mod restore;
 mod standing;
 mod zone_move;
@@ -24,6 +25,7 @@ mod zone_move;
 pub use change::{GroupChange, GroupStatus, ServerChange};
 pub use copy::CopyStep;
 pub use founder::{Founder, FounderStep, StoredCopy};
+pub(super) use removed_zones::RemovedZones;
 pub use restore::{ConfigAt, HomeRestore, HomeRestoreError};
 pub use standing::GroupStanding;
 pub use zone_move::{MoveOutcome, MovePlan, MoveStage, MoveStep, SnapshotOffer, ZoneMove};
@@ -54,6 +56,9 @@ pub struct Directory {
     /// versions get the other fields as a message.
     #[serde(skip)]
     pub(super) extension: Option<DirectoryExtension>,
+    /// Also stored apart.
+    #[serde(skip)]
+    pub(super) removed: RemovedZones,
 }
 
 // The order of the fields is their order in the encoded configuration: see `config/codec.rs`.
@@ -299,7 +304,7 @@ impl Directory {
 
     /// Whether this group owns a zone, even if it does not serve it at the moment.
     pub fn owns(&self, zone: ZoneId) -> bool {
-        self.is_empty() || self.owner_of(zone) == self.own
+        !self.removed.ids.contains(&zone) && (self.is_empty() || self.owner_of(zone) == self.own)
     }
 
     /// Whether this group serves a zone. A new or restored group serves none before it knows all users
@@ -312,7 +317,7 @@ impl Directory {
     /// entry that begins a pause is the last such one.
     pub(crate) fn serves_at(&self, zone: ZoneId, slot: Slot) -> bool {
         let is_paused = || self.pause_start(zone).is_some_and(|after| slot > after);
-        self.is_empty() || self.owns(zone) && self.has_first_copy() && !is_paused()
+        self.owns(zone) && (self.is_empty() || self.has_first_copy() && !is_paused())
     }
 
     /// Whether a zone of this group is paused for a move.
@@ -330,6 +335,9 @@ impl Directory {
         let names = BTreeSet::from_iter(self.groups.values().map(ServerGroup::name));
         if names.len() != self.groups.len() || names.len() > GROUPS_MAX + 1 {
             return Err("two groups have one name, or there are too many");
+        }
+        if self.removed.ids.iter().any(|zone| is_zone(*zone)) {
+            return Err("a removed zone is listed");
         }
         if self.origins.len() > GROUPS_MAX {
             return Err("a group continues more logs than there are groups");

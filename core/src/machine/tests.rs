@@ -17,6 +17,7 @@ use bytes::Bytes;
 use core::time::Duration;
 
 mod any_of;
+mod api_key_warnings;
 mod budget_sharing;
 mod config;
 mod contended;
@@ -49,6 +50,7 @@ mod queue_order;
 mod quota;
 mod recheck;
 mod reenter;
+mod removed_zones;
 mod renewal;
 mod revoke;
 mod session_connections;

@@ -90,6 +90,8 @@ pub struct ZoneUsage {
     pub tickets: u64,
     /// Sessions.
     pub sessions: u64,
+    /// Its highest fence, if it is known to have nothing that a client could miss.
+    pub(crate) fence_if_empty: Option<Fence>,
 }
 
 /// One waiting claim.
@@ -172,6 +174,7 @@ impl Machine {
             ),
             tickets: len_to_u64(self.queues.awaited_lock_count_in(*zone)),
             sessions: len_to_u64(self.sessions.open_count_in(*zone)),
+            fence_if_empty: self.fence_if_empty(*zone),
         };
         self.shared.zones().keys().map(used).collect()
     }

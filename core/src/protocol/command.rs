@@ -260,6 +260,13 @@ schema! { operations [
         /// The ticket that is offered its locks.
         ticket: TicketId,
     },
+    /// Like `Cancel`, but the history records the wait as skipped.
+    SkipWait {
+        /// The ticket of the claim.
+        ticket: TicketId,
+        /// The number of the run that has overtaken it.
+        newer: Fence,
+    },
     /// End an offer that was not confirmed in time. Only the leader sends this.
     ExpireOffer {
         /// The ticket that is offered its locks.
@@ -347,10 +354,11 @@ impl Operation {
             Self::Configure(configure) if configure.change.names_backup_right() => Level::VERSION_0_3,
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
             Self::Configure(Configure { change: Change::Retention(_), .. }) => Level::SENDER_TIME,
+            Self::Configure(Configure { change: Change::RemoveZone(..), .. }) => Level::VERSION_0_4,
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
             Self::ExpireOffer { .. } => Level::VERSION_0_3,
-            Self::ExtendOffer { .. } | Self::EditTags(_) => Level::VERSION_0_4,
+            Self::ExtendOffer { .. } | Self::EditTags(_) | Self::SkipWait { .. } => Level::VERSION_0_4,
             Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
             | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
         })
@@ -397,7 +405,7 @@ impl Operation {
                 let is_own = (client == RetryIdentity::None).then_some(());
                 is_own.ok_or("only servers can send this command")
             }
-            Self::Confirm { .. } => Ok(()),
+            Self::Confirm { .. } | Self::SkipWait { .. } => Ok(()),
         })
     }
 }

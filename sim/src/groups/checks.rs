@@ -12,7 +12,7 @@ use tenure_core::base::ids::{ChangeId, ClusterId, Fence, ServerGroupId, ZoneId};
 use tenure_core::config::{
     Change, GroupChange, GroupStage, MoveOutcome, MovePlan, MoveStep, SharedConfig,
 };
-use tenure_core::machine::{LockView, Machine, ZoneUsage};
+use tenure_core::machine::{LockView, Machine};
 
 pub(super) type Lock = (ZoneId, &'static str);
 
@@ -392,5 +392,5 @@ fn has_foreign_records(machine: &Machine) -> bool {
         .zones()
         .keys()
         .zip(machine.zone_usage());
-    usage.any(|(zone, used)| !directory.owns(*zone) && used != ZoneUsage::default())
+    usage.any(|(zone, used)| !directory.owns(*zone) && used.locks + used.sessions > 0)
 }

@@ -13,7 +13,7 @@ impl Groups {
         self.wait_until_ready(server);
     }
 
-    fn wait_for_latest_level(&self, server: usize) {
+    pub(super) fn wait_for_latest_level(&self, server: usize) {
         wait_until("the level rises", || {
             let status = self.send(server, "GET /v1/server", &[]).json();
             status["level"] == status["program_level"]

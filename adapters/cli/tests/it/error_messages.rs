@@ -26,7 +26,6 @@ fn a_wrong_command_is_answered_with_the_right_one() {
         (&["unlock", "a"][..], "`tenure release`"),
         (&["get", "a"], "`tenure show NAME`"),
         (&["snapshot", "restore"], "`--restore`"),
-        (&["zone", "rm", "a"], "state=draining"),
         (&["status"], "`tenure doctor`"),
         (&["version"], "`tenure --version`"),
         (&["lock", "deploy", "./deploy.sh"], "put `--` before"),

@@ -126,8 +126,8 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         if right.verb == Verb::Backup {
             return "save backups".to_owned();
         }
-        let zone = right.zone.and_then(|zone| shared.zones().get(&zone));
-        let zone = zone.map_or("all zones", |zone| &zone.name);
+        let zone = right.zone.map(|zone| shared.zones().get(&zone));
+        let zone = zone.map_or("all zones", |it| it.map_or("a removed zone", |it| &it.name));
         let (verb, locks) = (right.verb.name(), format_pattern(&right.locks));
         format!("{verb} {locks} in {zone}")
     };
@@ -145,6 +145,7 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         }
         Change::Member(_)
         | Change::Zone { .. }
+        | Change::RemoveZone(..)
         | Change::Policy(_)
         | Change::Add(_)
         | Change::Role { .. }

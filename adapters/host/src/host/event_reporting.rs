@@ -15,7 +15,7 @@ use tenure_rt::clock;
 impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     pub(super) fn on_config_changed(&mut self, config: Config) {
         let shared = config.shared();
-        self.callers.metrics.zones.create_zone_series(shared);
+        self.callers.metrics.zones.update_zone_series(shared);
         let mark = shared.version();
         let by = shared.history().next_back().map_or("", |past| &past.by);
         tracing::info!(%mark, by, "the shared configuration changed");

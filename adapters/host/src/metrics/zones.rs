@@ -15,6 +15,7 @@ use tenure_core::query::LockEventKind;
 /// The metrics of a zone.
 #[derive(Clone, Debug)]
 struct ZoneMetrics {
+    name: String,
     waits: Histogram,
     holds: Histogram,
 }
@@ -57,6 +58,7 @@ impl PerZoneMetrics {
             ),
             known: BTreeMap::new(),
             unknown: ZoneMetrics {
+                name: String::new(),
                 waits: nowhere(),
                 holds: nowhere(),
             },
@@ -68,9 +70,16 @@ impl PerZoneMetrics {
         }
     }
 
-    pub(crate) fn create_zone_series(&mut self, shared: &SharedConfig) {
-        for (id, zone) in shared.zones() {
+    pub(crate) fn update_zone_series(&mut self, shared: &SharedConfig) {
+        let zones = shared.zones();
+        for (_, removed) in self.known.extract_if(.., |id, _| !zones.contains_key(id)) {
+            // This fails only if there is no such series.
+            drop(self.waits.remove_label_values(&[&removed.name]));
+            drop(self.holds.remove_label_values(&[&removed.name]));
+        }
+        for (id, zone) in zones {
             self.known.entry(*id).or_insert_with(|| ZoneMetrics {
+                name: zone.name.clone(),
                 waits: self.waits.with_label_values(&[&zone.name]),
                 holds: self.holds.with_label_values(&[&zone.name]),
             });

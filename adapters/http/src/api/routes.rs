@@ -9,6 +9,7 @@ use crate::client::BINARY;
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody};
+use crate::handlers::events::history::closures::{self, ClosuresBody};
 use crate::handlers::events::history::config_events::list_config_events;
 use crate::handlers::events::history::deletion::{self, DeletionBody};
 use crate::handlers::events::history::grants::{self, PastGrantsBody};
@@ -267,6 +268,10 @@ operations! {
         "Find who waited for locks",
         "The claims that waited `at` a time, or at any time of a period, by ticket, and how each wait ended. A claim for several locks has a row for each.",
         in_example: &["lock", "at"], error_codes: &[codes::NO_SUCH_LIMIT];
+    GET "/v1/history/closures" listClosures, closures::list_closures => Json(schema_for::<ClosuresBody>),
+        "Find when locks were closed",
+        "The taints, minimum times and lock delays that kept claims out `at` a time, or at any time of a period, by their start. For a rate, the permits that counted.",
+        in_example: &["lock", "at"], error_codes: &[codes::NO_SUCH_LIMIT];
     GET "/v1/server/history-deletion" estimateHistoryDeletion, deletion::estimate_deletion => Json(schema_for::<DeletionBody>),
         "Estimate what a setting would delete",
         "About how many events this server would delete with this `history_age` or `history_size`. It changes nothing.",
@@ -356,6 +361,9 @@ operations! {
         "Create or change a zone",
         "Quotas that are not given stay. `state` and `rate`, each in a request of its own, need an existing zone.",
         headers: CHANGES, in_example: &["locks", "by"];
+    DELETE "/v1/zones/{zone}" removeZone, zone_settings::remove => Json(schema_for::<MarkBody>),
+        "Remove a zone", "It must be empty, and `draining` or `frozen`. The permissions in it are removed too.",
+        headers: CHANGES, error_codes: &[codes::UNKNOWN_ZONE];
     GET "/v1/members" listMembers, config::show_members => Json(schema_for::<MembersBody>),
         "List the members",
         "The servers of the cluster with their roles and planned changes, and the invitations.";

@@ -55,7 +55,7 @@ documents! {
         hash: String = to_hex(&key.hash.0[..4]),
         /// The time until the key expires. 0 if it has expired.
         remaining_ms: u64 = millis(key.until.since(now)),
-        /// The key expires in less than 30 days, and its user has no newer one that lasts longer.
+        /// The key is in the last third of its life and its last 30 days, and its user has no newer one that lasts longer.
         ends_soon?: bool,
         /// The key names another authority than the one that signs. It ends with the old token key.
         old?: bool = !key.hash.names(&keyring.signer),
@@ -71,7 +71,7 @@ documents! {
         locks: String = format_pattern(&right.locks),
         /// The zone of the locks. `*` stands for all zones.
         zone: &'a str =
-            right.zone.and_then(|id| shared.zones().get(&id)).map_or("*", |zone| &zone.name),
+            right.zone.map_or("*", |id| shared.zones().get(&id).map_or("(removed)", |zone| &zone.name)),
         /// The most locks that a user holds and waits for at once, in each zone.
         max_locks?: Option<NonZeroU32> = right.quota.locks,
         /// The most changes that a user starts per second, at each server.

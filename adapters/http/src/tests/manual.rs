@@ -264,6 +264,7 @@ fn every_route_has_its_example() {
         "PATCH /v1/config",
         "GET /v1/config/history",
         "PUT /v1/zones/{zone}",
+        "DELETE /v1/zones/{zone}",
         "GET /v1/me",
         "GET /v1/users",
         "POST /v1/users",

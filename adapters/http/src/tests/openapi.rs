@@ -242,6 +242,12 @@ fn every_example_does_what_it_says() {
                     world = World::scripted(vec![vec![Reply::Snapshot { id }]]).await;
                 }
                 "acquireLock" => drop(values.insert("lock", "deploy/eu".to_owned())),
+                "removeZone" => {
+                    values.insert("zone", "old".to_owned());
+                    for address in ["/v1/zones/old", "/v1/zones/old?state=draining"] {
+                        world.request(Method::PUT, address, &[], "").await;
+                    }
+                }
                 "addUser" => drop(values.insert("user", "ann".to_owned())),
                 "approveMember" => drop(values.insert("member", "2".to_owned())),
                 "completeItem" | "failAttempt" => {

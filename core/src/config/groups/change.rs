@@ -135,6 +135,10 @@ impl GroupChange {
     pub(crate) fn required_level(&self) -> Level {
         let is_new = match self {
             Self::Upgrade => true,
+            Self::Copy {
+                step: CopyStep::RemoveZone(..),
+                ..
+            } => return Level::VERSION_0_4,
             Self::Copy { step, .. } => step.needs_upgrade(),
             Self::PlanMove(plan) => plan.needs_upgrade(),
             Self::Move(_, step) => step.needs_upgrade(),

@@ -79,7 +79,10 @@ impl SharedConfig {
     /// The configuration of a backup, for a cluster that owns all zones.
     pub(crate) fn without_groups(&self) -> Self {
         Self {
-            directory: Directory::default(),
+            directory: Directory {
+                removed: self.directory.removed.clone(),
+                ..Directory::default()
+            },
             ..self.clone()
         }
     }
@@ -92,6 +95,8 @@ impl SharedConfig {
         (directory.copying, directory.copied) = Default::default();
         // A pause in the backup must not time out: the move may have been committed.
         directory.last_move = None;
+        // Home may be older than the backup, and use these numbers.
+        directory.removed.ids.clear();
         if let Some(own) = directory.groups.get_mut(&directory.own) {
             own.cluster = cluster;
         }
@@ -101,7 +106,9 @@ impl SharedConfig {
     /// The name of a zone whose creation or move a `backup` knows, and this configuration does not, because
     /// home was restored from an older one. Two groups might serve that zone.
     pub fn zone_newer_in<'a>(&self, backup: &'a Self) -> Option<&'a str> {
-        let newer = backup.zones.iter().find(|(id, zone)| {
+        let removed = &self.directory.removed.ids;
+        let mut zones = backup.zones.iter().filter(|(id, _)| !removed.contains(id));
+        let newer = zones.find(|(id, zone)| {
             self.zones.get(id).is_none_or(|own| own.name != zone.name)
                 || backup.directory.owner_record(**id) > self.directory.owner_record(**id)
         });
@@ -228,6 +235,7 @@ impl HomeRestore {
         }
         directory.remove_forgotten_groups();
         restored.directory = directory;
+        restored.drop_settings_of_removed_zones();
         Ok(restored)
     }
 
@@ -288,6 +296,13 @@ impl HomeRestore {
         all.sort_by_key(|it| it.knowledge_of_home());
         for known in all.iter().map(|it| it.directory_for_other_groups()) {
             merged.merge_newer(known);
+        }
+        // The newest complete copy has all earlier removals, but for those that a restore has undone.
+        let complete = self.newest().0.last_change_of_home();
+        for known in all.iter().filter(|it| it.knowledge_of_home().1 >= complete) {
+            for zone in &known.directory.removed.ids {
+                merged.mark_removed(*zone, known.directory.removed.fence);
+            }
         }
         for (id, (answer, _)) in &self.answers {
             if let Some(group) = merged.groups.get_mut(id) {

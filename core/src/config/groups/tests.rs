@@ -348,5 +348,6 @@ proptest! {
 }
 
 mod moves;
+mod removed_zones;
 mod restores;
 mod upgraded;

@@ -351,8 +351,8 @@ impl Machine {
         if self.zones.len() >= self.limits.zones {
             return false;
         }
-        let state = self.zones.entry(zone).or_default();
-        state.fence = self.fence_floor;
+        let fence = self.highest_fence_in(zone);
+        self.zones.entry(zone).or_default().fence = fence;
         true
     }
 

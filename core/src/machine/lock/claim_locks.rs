@@ -61,10 +61,7 @@ impl Machine {
     /// Whether it may come yet, by an entry that is not applied here.
     pub(crate) fn can_claim_appear_later(&self, zone: ZoneId, found: ClaimRef) -> bool {
         match found {
-            ClaimRef::Grant(fence) => {
-                let zone = self.zones.get(&zone);
-                fence > zone.map_or(self.fence_floor, |zone| zone.fence)
-            }
+            ClaimRef::Grant(fence) => fence > self.highest_fence_in(zone),
             ClaimRef::Ticket(id) => !self.is_ticket_id_applied(id),
             ClaimRef::Session(id) | ClaimRef::HeldBy(id) => {
                 id >= self.session_id_for_position(LogPosition::first_after(self.applied))

@@ -102,6 +102,7 @@ const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
         } => Some(Mark::Closes),
         Change::Member(_)
         | Change::Zone { .. }
+        | Change::RemoveZone(..)
         | Change::Policy(_)
         | Change::Role { .. }
         | Change::Uninvite { .. }

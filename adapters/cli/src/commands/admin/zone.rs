@@ -1,4 +1,4 @@
-//! `zone`: lists, creates and changes zones.
+//! `zone`: lists, creates, changes and removes zones.
 
 use crate::args::ZoneArgs;
 use crate::commands::admin::config_change::{
@@ -24,24 +24,28 @@ pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
                 OutputFormat::Table => print_zones(&config),
             }
         }
-        ("rm" | "remove" | "delete", [other]) if !other.contains('=') => Err(Exit::usage(
-            "a zone cannot be removed. To refuse new locks in it: tenure zone ZONE state=draining",
-        )),
+        ("rm" | "remove" | "delete", [name]) if !name.contains('=') => {
+            change_zone("DELETE", name, &[], zone).await
+        }
         ("add" | "create", [name, settings @ ..]) if !name.contains('=') => {
-            change_zone(name, settings, zone).await
+            change_zone("PUT", name, settings, zone).await
         }
         (_, []) => Err(Exit::usage(
             "a setting is missing, such as locks=none. `tenure zone ls` lists the zones",
         )),
-        (_, settings) => change_zone(name, settings, zone).await,
+        (_, settings) => change_zone("PUT", name, settings, zone).await,
     }
 }
 
-/// Creates a zone, or changes its settings.
-async fn change_zone(name: &str, settings: &[String], zone: &ZoneArgs) -> Result<(), Exit> {
+async fn change_zone(
+    method: &'static str,
+    name: &str,
+    settings: &[String],
+    zone: &ZoneArgs,
+) -> Result<(), Exit> {
     let path = format!("/v1/zones/{}", percent_encode(name));
     let form = split_settings(settings)?;
-    let changed = send_config_change("PUT", &path, form, zone.expect, &zone.view.service).await?;
+    let changed = send_config_change(method, &path, form, zone.expect, &zone.view.service).await?;
     match zone.view.output {
         OutputFormat::Json => print::print_line(changed),
         OutputFormat::Table => print_config_change(&changed),

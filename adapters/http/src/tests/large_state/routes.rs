@@ -91,6 +91,7 @@ const CALLS: &[(Cost, &str)] = &[
         Sliced,
         "GET /v1/history/waits?at=now&limit=1000&holder=none",
     ),
+    (Sliced, "GET /v1/history/closures?at=now&limit=1000"),
     (Point, "GET /v1/server/history-deletion?history_age=1h"),
     (Sliced, "GET /v1/history/statistics"),
     (Point, "GET /v1/history/extract?entries=0.0.9.0"),
@@ -146,6 +147,9 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "POST /v1/members/<id>:approve"),
     (Sliced, "GET /v1/snapshot"),
     (Point, "PUT /v1/zones/shop"),
+    (Point, "PUT /v1/zones/old"),
+    (Point, "PUT /v1/zones/old?state=draining"),
+    (Point, "DELETE /v1/zones/old"),
     (Point, "POST /v1/groups/perth:invite?count=1"),
     (
         Point,
