@@ -177,6 +177,11 @@ pub enum ClientCall {
         /// The number of the renewal that this one follows. For its own grants the client knows it.
         follows: Option<u32>,
     },
+    /// End the only wait of this client, and have it recorded as skipped.
+    SkipWait {
+        /// The number of the run that has overtaken it.
+        newer: Fence,
+    },
     /// Close the session, which releases all that it holds. The next claim opens another one.
     CloseSession,
     /// Anything else, as a server gets it. It proves its grant, whichever client took that. If this

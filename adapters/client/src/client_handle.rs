@@ -258,6 +258,16 @@ impl Client {
             .map(drop)
     }
 
+    /// Cancels the only wait of this client. The history records it as skipped for the run `newer`.
+    ///
+    /// # Errors
+    ///
+    /// No claim waits or several do, a server is older than version 0.4, or none answered.
+    pub async fn skip_wait(&self, newer: Fence) -> Result<(), Error> {
+        let result = self.call(ClientCall::SkipWait { newer }).await?;
+        result.into_answer().map(drop)
+    }
+
     /// Takes a lock from its holder. Without [`Force::after_ms`] this happens at once, while the
     /// holder may still believe that it has the lock: from then on only the fence protects the data
     /// that it writes to. A holder under another fence keeps the lock (`codes::FENCE_CHANGED`).

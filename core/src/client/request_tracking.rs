@@ -12,7 +12,7 @@ use crate::base::limits::{
     REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::base::time::HostTime;
-use crate::node::input::{ClientRequest, Convert, Proof, Query, RequestTiming};
+use crate::node::input::{Admin, ClientRequest, Convert, Proof, Query, RequestTiming};
 use crate::protocol::command::{self, Acquire, Force, Kill, check_owner_name};
 use crate::protocol::lock_set::LockSet;
 use crate::wire::client::Rejection;
@@ -81,7 +81,9 @@ impl Client {
             ClientCall::Acquire { .. } => {
                 is_full || self.grants.len() >= HELD_GRANTS_MAX || self.pending.len() >= PENDING_MAX
             }
-            ClientCall::Convert { .. } | ClientCall::Renew { .. } => is_full,
+            ClientCall::Convert { .. } | ClientCall::Renew { .. } | ClientCall::SkipWait { .. } => {
+                is_full
+            }
         }
     }
 
@@ -129,6 +131,13 @@ impl Client {
                     ClientCall::Request(ClientRequest::Renew { proof, ttl_ms }),
                     terms,
                 )
+            }
+            ClientCall::SkipWait { newer } => {
+                let mut tickets = self.pending.values().filter_map(|it| it.ticket);
+                let only = tickets.next().filter(|_| tickets.next().is_none());
+                let ticket = only.ok_or(Failed::Invalid("exactly one claim must be waiting"))?;
+                terms.needs_dedup = true; // only its session can end a session's wait
+                Ok(ClientRequest::Admin(Admin::SkipWait { ticket, newer }))
             }
             ClientCall::CloseSession => self.begin_session_close(),
             ClientCall::Request(request) => {

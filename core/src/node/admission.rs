@@ -255,6 +255,7 @@ impl Node {
             }
             ClientRequest::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
             ClientRequest::Admin(Admin::EditTags(edit)) => Operation::EditTags(*edit),
+            ClientRequest::Admin(Admin::SkipWait { ticket, newer }) => Operation::SkipWait { ticket, newer },
             ClientRequest::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
             ClientRequest::Resume { session, secret } => {
                 let is_right = self.tokens.is_valid_session_secret(zone, session, &secret);

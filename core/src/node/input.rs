@@ -452,6 +452,13 @@ pub enum Admin {
     /// Set and remove labels or taints by name. Any client may send it: it stands here because
     /// [`ClientRequest`] is released, and gains no variant.
     EditTags(Box<TagEdit>),
+    /// Like [`ClientRequest::Cancel`], but the history records the wait as skipped. Any client may send it.
+    SkipWait {
+        /// The ticket of the claim.
+        ticket: TicketId,
+        /// The number of the run that has overtaken it.
+        newer: Fence,
+    },
 }
 
 impl ClientRequest {

@@ -146,6 +146,7 @@ schema! { log [formats!] {{
     [14] Convert(Convert { fence, parts, wait_ms }) = (fence parts wait_ms);
     [5] Confirm { ticket } = (ticket);
     [49] ExtendOffer { ticket } = (ticket);
+    [51] SkipWait { ticket, newer } = (ticket newer);
     [42] ExpireOffer { ticket, until } = (ticket until);
     [27] CallerLeft { ticket, last, returns } = (ticket last returns);
     [28] Unheard(UndeliveredGrant { fence, session, request }) = (fence session request);

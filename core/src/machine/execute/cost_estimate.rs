@@ -82,6 +82,7 @@ impl Machine {
             | Operation::Force(Force { fence, .. }) => held(fence),
             Operation::Transfer { fence, to, .. } => held(fence) + ticket_locks(to),
             Operation::Cancel { ticket }
+            | Operation::SkipWait { ticket, .. }
             | Operation::Confirm { ticket }
             | Operation::CallerLeft { ticket, .. } => ticket_locks(ticket),
             Operation::Withdraw { claim } => match self.remembered_outcome(zone, *claim) {

@@ -6,7 +6,8 @@ use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Session, Ticket};
 use crate::protocol::answer::{Answer, Event, Refusal};
-use crate::protocol::command::Command;
+use crate::protocol::claim_outcome::Outcome;
+use crate::protocol::command::{Cause, Command, Operation};
 use alloc::vec::Vec;
 
 impl Machine {
@@ -22,7 +23,14 @@ impl Machine {
             self.refresh_and_check_waiting(at, events);
         }
         let at = self.require_cancellable_ticket(zone, id, from.session())?;
-        let explanation = self.explain_cancellation(self.tickets.at(at), &command.principal);
+        let mut explanation = self.explain_cancellation(self.tickets.at(at), &command.principal);
+        if let Operation::SkipWait { newer, .. } = command.operation {
+            explanation.details.outcome = Some(Outcome::Skipped);
+            explanation.cause = Some(Cause {
+                by: explanation.cause.map(|it| it.by).unwrap_or_default(),
+                reason: alloc::format!("overtaken by run {newer}"),
+            });
+        }
         self.refuse_explained_ticket(at, Refusal::Cancelled, &explanation, events);
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);

@@ -228,3 +228,22 @@ fn below_the_fourth_level_records_are_those_that_older_servers_read() {
     world.advance(3_600_000);
     assert_eq!(world.outcomes(), ["unknown", "expired"]);
 }
+
+#[test]
+fn a_skipped_wait_names_the_newer_run_and_another_user_who_ended_it() {
+    let mut world = World::new().recording();
+    world.granted(NONE, acquire("a", Exclusive, Lifetime::Static, 0));
+    for (user, outcome) in [
+        ("ann", "skipped overtaken by run 7"),
+        ("olga", "skipped olga overtaken by run 7"),
+    ] {
+        world.principal = "ann";
+        let ticket = world.queued(NONE, wait(9000)).0;
+        world.principal = user;
+        let newer = Fence::new(7);
+        let skip = Operation::SkipWait { ticket, newer };
+        assert_eq!(skip.required_level(), Level::VERSION_0_4);
+        world.execute_with_events(NONE, skip);
+        assert_eq!(world.outcomes(), [outcome]);
+    }
+}

@@ -192,6 +192,16 @@ fn golden_offer_extension() {
 }
 
 #[test]
+fn golden_skipped_wait() {
+    let ticket = TicketId::new(1);
+    let newer = Fence::new(2);
+    let command = command(RetryIdentity::None, Operation::SkipWait { ticket, newer });
+    let bytes = encode(&command);
+    assert_eq!(hex(&bytes), "0303616e6e000205ac0233020102");
+    assert_eq!(decode(&bytes), Ok(command));
+}
+
+#[test]
 fn every_cut_and_every_addition_is_refused() {
     for (operation, _) in samples() {
         let bytes = encode(&command(session_client(), operation));

@@ -341,6 +341,8 @@ schema! { numbers [commands!] {
     EDIT_TAGS = 0x704f Execute,
     /// Finds the holder and the lock of a fence.
     FIND_HOLDER = 0x7050 Execute,
+    /// Like `CANCEL`, but the history records the wait as skipped for the run with the number in `FENCE`.
+    SKIP_WAIT = 0x7051 Execute,
 
     /// Name of the holder, for people.
     HOLDER = 0x8000 Register,

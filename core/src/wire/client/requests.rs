@@ -31,6 +31,7 @@ schema! { native_asks [messages!] {
         REVOKE Force(Force { key, fence, after_ms: Some(after_ms), cause })
             = key:LOCK_NAME fence:FENCE after_ms:{LOCK_WAIT_TIMEOUT_MS or 0} cause:REASON;
         KILL_SESSION Kill(Kill { session, cause }) = session:OTHER_SESSION HARD cause:REASON;
+        SKIP_WAIT Admin(Admin::SkipWait { ticket, newer }) = ticket:TICKET newer:FENCE;
         SERVERS Servers {} = ;
         // `ClientConnection::authenticate` writes the API key with it.
         AUTHENTICATE Me {} = ;

@@ -59,7 +59,9 @@ impl Zone {
             Operation::Renew { key, fence, ttl_ms } => {
                 self.renew(key, *fence, *ttl_ms, command.validity, now)
             }
-            Operation::Cancel { ticket } => self.cancel(client, *ticket, now, emitted),
+            Operation::Cancel { ticket } | Operation::SkipWait { ticket, .. } => {
+                self.cancel(client, *ticket, now, emitted)
+            }
             Operation::Withdraw { claim } => self.withdraw(*claim, now, limits, emitted),
             Operation::Confirm { ticket } => {
                 self.on_client_returned(*ticket, command.command_id, now, limits);
@@ -88,12 +90,12 @@ impl Zone {
             Operation::Force(force) => self.force(force, now, limits, reported, emitted),
             Operation::Write(_) | Operation::TaintPrefix { .. } => {
                 let write = write_of(&command.operation).expect("it writes");
-                let answer = self.write(&write, &Tags::NONE, limits, reported);
+                let answer = self.write(&write, &Tags::NONE, &command.principal, limits, reported);
                 self.review_taints(now, limits, seen, emitted);
                 answer
             }
             Operation::EditTags(edit) => {
-                let answer = self.edit_tags(edit, limits, reported);
+                let answer = self.edit_tags(edit, &command.principal, limits, reported);
                 self.review_taints(now, limits, seen, emitted);
                 answer
             }
@@ -454,6 +456,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         | Operation::Adopt { .. }
         | Operation::Transfer { .. }
         | Operation::Cancel { .. }
+        | Operation::SkipWait { .. }
         | Operation::Withdraw { .. }
         | Operation::Confirm { .. }
         | Operation::KeepAlive { .. }
@@ -530,7 +533,9 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         | Operation::ReleaseAtLeast { key, .. }
         | Operation::Adopt { key, .. }
         | Operation::Pass { key, .. } => key.clone_from(&keys[1]),
-        Operation::Cancel { ticket } | Operation::Transfer { to: ticket, .. } => {
+        Operation::Cancel { ticket }
+        | Operation::SkipWait { ticket, .. }
+        | Operation::Transfer { to: ticket, .. } => {
             *ticket = TicketId::new(ticket.get() + 1);
         }
         Operation::Withdraw { claim } => *claim = RequestId::new(claim.get() + 1),

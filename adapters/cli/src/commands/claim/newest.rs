@@ -7,7 +7,7 @@ use crate::args::{ClaimArgs, NewestRun};
 use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_lock_name;
 use std::time::Duration;
-use tenure_client::{Client, Error, Explained, Failed, Guard, LockRequest, codes};
+use tenure_client::{Client, Error, Explained, Fence, Guard, LockRequest, codes};
 use tenure_rt::{clock, select};
 
 /// How often a waiting run reads the gate.
@@ -32,18 +32,25 @@ pub(crate) async fn claim_unless_overtaken(
     // A run that may not begin must not overtake others. One that only finds the lock taken does.
     let barriers = [codes::TAINTED, codes::FORBIDDEN, codes::ZONE_CLOSED].map(|it| it.number);
     match dry_run.explain().await.map(|seen| seen.value) {
-        Ok(Explained::Fail(no)) if barriers.contains(&no.code) => {
-            return Ok(Err(Failed::Rejected(no).into()));
-        }
+        Ok(Explained::Fail(no)) if barriers.contains(&no.code) => {} // the history counts the refusal of its claim
         Err(error) => return Ok(Err(error)),
         Ok(_) => pass_gate(client, run).await?,
     }
+    let mut claim = std::pin::pin!(claim);
     let outcome = select! { biased;
-        outcome = claim => outcome,
-        () = wait_for_newer_run(client, run) => return Err(overtaken_error(run)),
+        outcome = &mut claim => outcome,
+        newer = wait_for_newer_run(client, run) => {
+            // If this fails, as with an older cluster, the claim is withdrawn when it is dropped.
+            drop(clock::timeout(CHECK_INTERVAL, client.skip_wait(newer)).await);
+            return Err(overtaken_error(run));
+        }
     };
     if outcome.is_ok() {
         pass_gate(client, run).await?;
+    }
+    let has_timed_out = outcome.as_ref().is_err_and(|it| it.is(codes::WAIT_TIMEOUT));
+    if has_timed_out && find_newer_run(client, run).await.is_some() {
+        return Err(overtaken_error(run));
     }
     Ok(outcome)
 }
@@ -59,15 +66,18 @@ async fn pass_gate(client: &Client, run: &NewestRun) -> Result<(), Exit> {
 }
 
 /// A read that fails is no reason to give up: the gate is checked again after the grant.
-async fn wait_for_newer_run(client: &Client, run: &NewestRun) {
+async fn wait_for_newer_run(client: &Client, run: &NewestRun) -> Fence {
     loop {
         clock::sleep(CHECK_INTERVAL).await;
-        let seen = client.inspect(run.gate.clone()).await.ok();
-        let metadata = seen.and_then(|seen| seen.value.card);
-        if metadata.is_some_and(|metadata| metadata.gate > run.number) {
-            return;
+        if let Some(newer) = find_newer_run(client, run).await {
+            return newer;
         }
     }
+}
+
+async fn find_newer_run(client: &Client, run: &NewestRun) -> Option<Fence> {
+    let metadata = client.inspect(run.gate.clone()).await.ok()?.value.card?;
+    (metadata.gate > run.number).then_some(metadata.gate)
 }
 
 fn overtaken_error(run: &NewestRun) -> Exit {

@@ -116,13 +116,29 @@ fn a_waiting_run_ends_when_a_newer_one_begins() {
     let site = Site::new("tenure user add ci --allow 'lock *'");
     site.run("tenure acquire a --ttl none");
     let older = site.start("1", "tenure acquire a --wait 1h --newest web=1");
-    site.wait_for_waiters("a", 1);
+    let in_session = site.start("1", "tenure lock a --grace 10s --newest web=1 -- true");
+    site.wait_for_waiters("a", 2);
     site.start("2", "tenure acquire a --newest web=2")
         .expect_exit(73);
+    in_session.expect_exit(73);
     assert!(older.expect_exit(73).contains("skipped"));
     site.wait_for_waiters("a", 0);
+    let events = site.run("tenure history a -o json");
+    let is_skip = |it: &&str| it.contains("skipped") && it.contains("overtaken by run 2");
+    assert_eq!(events.lines().filter(is_skip).count(), 2, "{events}");
     site.start("3", "tenure acquire a --newest a=3")
         .expect_exit(2);
+}
+
+#[test]
+fn a_run_whose_wait_ends_before_it_reads_the_gate_is_skipped_too() {
+    let site = Site::new("tenure user add ci --allow 'lock *'");
+    site.run("tenure acquire a --ttl none");
+    let older = site.start("1", "tenure acquire a --wait 4s --newest web=1");
+    wait_until("it has begun", || site.show("web")["gate"] == 1);
+    site.start("2", "tenure acquire a --wait 1ms --newest web=2")
+        .expect_exit(124);
+    assert!(older.expect_exit(73).contains("skipped"));
 }
 
 #[test]

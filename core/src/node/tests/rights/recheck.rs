@@ -170,11 +170,19 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
 
 #[test]
 fn only_force_ends_the_wait_of_another_user() {
+    let newer = Fence::new(7);
+    assert_only_force_ends_other_waits(|ticket| ClientRequest::Cancel { ticket });
+    assert_only_force_ends_other_waits(|ticket| {
+        ClientRequest::Admin(Admin::SkipWait { ticket, newer })
+    });
+}
+
+fn assert_only_force_ends_other_waits(end: impl Fn(TicketId) -> ClientRequest) {
     let mut world = world();
     add_user(&mut world, "other", rule("other").right);
     granted(&mut world, "", acquire(LOCK, 0));
     let cancelled = |world: &mut World, by: &str, ticket| {
-        let reply = request_as(world, by, ClientRequest::Cancel { ticket });
+        let reply = request_as(world, by, end(ticket));
         let is_done = matches!(
             reply,
             Reply::Decided {
