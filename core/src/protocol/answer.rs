@@ -53,12 +53,18 @@ impl Grant {
 
     /// Warnings for the holder, as text. Most grants have none.
     pub fn warnings(&self) -> impl Iterator<Item = &'static str> {
+        self.warnings_for(false)
+    }
+
+    /// Like [`Self::warnings`], for a caller that knows whether the claim has named an owner.
+    pub fn warnings_for(&self, has_owner: bool) -> impl Iterator<Item = &'static str> {
         let has_no_end = self.life == Lifetime::Static && self.remaining_ms.is_none();
         let is_short = matches!(self.life, Lifetime::Lease { ttl_ms } if ttl_ms < TTL_MS_SHORT);
         let warnings = [
-            has_no_end.then_some(
-                "this lock never expires: if its holder crashes, someone must force-unlock it; set a deadline with `expires`",
-            ),
+            has_no_end.then_some(match has_owner {
+                true => "this lock never expires: if its holder crashes, release it by its owner's name; set a deadline with `expires`",
+                false => "this lock never expires: if its holder crashes, someone must force-unlock it; set a deadline with `expires`",
+            }),
             is_short.then_some("the ttl is under 3 s: a short pause of the holder may lose the lock"),
             self.parts.iter().find_map(|part| part.key.doubt()).map(NameLint::text),
         ];

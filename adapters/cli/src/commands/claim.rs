@@ -8,4 +8,4 @@ mod grant_proof;
 pub(crate) mod newest;
 pub(crate) mod release;
 pub(crate) mod renew;
-pub(crate) mod taint_notice;
+pub(crate) mod wait_notices;

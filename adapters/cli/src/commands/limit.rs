@@ -6,6 +6,7 @@ use crate::args::{
 use crate::commands::paged_list::{ListArgs, ListRow};
 use crate::connect::all_zones::ALL_ZONES;
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
+use crate::output::blockers::name_holder_in_row;
 use crate::output::duration::format_exact_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
@@ -352,16 +353,17 @@ impl ApplicableLimits {
         each.collect()
     }
 
-    pub(crate) fn print(&self) -> Result<(), Exit> {
+    pub(crate) async fn print(&self, client: &Client) -> Result<(), Exit> {
         if self.0.is_empty() {
             return print_line("No limit applies to these pairs.");
         }
-        let rows = self.0.iter().map(|limit| {
+        let mut rows = Vec::new();
+        for limit in &self.0 {
             let [name, max, used, waiting, group] = limit.cells();
-            let names = limit
-                .holders
-                .iter()
-                .map(|by| terminal_safe_text(&by.holder));
+            let mut names = Vec::new();
+            for by in &limit.holders {
+                names.push(name_holder_in_row(client, &by.holder, by.fence).await);
+            }
             let (free, last) = match limit.is_replaced {
                 true => {
                     let by = join_with(self.override_names(limit).map(terminal_safe_text), ", ");
@@ -370,8 +372,8 @@ impl ApplicableLimits {
                 false => (free_permits(limit), join_with(names, ", ")),
             };
             let free = free.map_or_else(|| "-".to_owned(), |free| free.to_string());
-            [name, max, used, free, waiting, group, last]
-        });
+            rows.push([name, max, used, free, waiting, group, last]);
+        }
         let head = [
             "LIMIT", "MAX", "USED", "ROOM", "WAITING", "GROUP", "HOLDERS",
         ];

@@ -6,8 +6,9 @@ use crate::output::escape::terminal_safe_text;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::lock_view::format_holder;
 use crate::output::text::join_with;
+use std::io::{IsTerminal as _, stdout};
 use std::time::Duration;
-use tenure_client::{Blocker, Client, HolderView, Key};
+use tenure_client::{Blocker, Client, Fence, HolderView, Key};
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_rt::clock;
 
@@ -42,8 +43,8 @@ pub(crate) async fn describe_blocker(
     by: &Blocker,
     claim: Option<&ClaimedLocks>,
 ) -> String {
-    let holder = find_holder(client, by).await;
-    let name = format_name(by, holder.as_ref());
+    let holder = find_holder(client, by.fence).await;
+    let name = format_name(&by.holder, holder.as_ref());
     let mut text = format!("{name} under fence {}", by.fence);
     if let Some((claim, holder)) = claim.zip(holder.as_ref()) {
         let mut locks = holder.others.clone();
@@ -65,16 +66,28 @@ pub(crate) async fn describe_blocker(
 
 /// The name of a holder, with its user and owner.
 pub(crate) async fn name_blocker(client: &Client, by: &Blocker) -> String {
-    format_name(by, find_holder(client, by).await.as_ref())
+    format_name(&by.holder, find_holder(client, by.fence).await.as_ref())
 }
 
-fn format_name(by: &Blocker, holder: Option<&HolderView>) -> String {
-    holder.map_or_else(|| terminal_safe_text(&by.holder), format_holder)
+/// In a pipe a row has only the name of a holder, since scripts split it into its fields.
+pub(crate) fn rows_have_users() -> bool {
+    stdout().is_terminal()
+}
+
+pub(crate) async fn name_holder_in_row(client: &Client, name: &[u8], fence: Fence) -> String {
+    match rows_have_users() {
+        true => format_name(name, find_holder(client, fence).await.as_ref()),
+        false => terminal_safe_text(name),
+    }
+}
+
+pub(crate) fn format_name(name: &[u8], holder: Option<&HolderView>) -> String {
+    holder.map_or_else(|| terminal_safe_text(name), format_holder)
 }
 
 /// The holder, with all its locks in `others`.
-async fn find_holder(client: &Client, by: &Blocker) -> Option<HolderView> {
-    let found = clock::timeout(LOOKUP_TIMEOUT, client.find_holder(by.fence)).await;
+async fn find_holder(client: &Client, fence: Fence) -> Option<HolderView> {
+    let found = clock::timeout(LOOKUP_TIMEOUT, client.find_holder(fence)).await;
     let mut view = found?.ok()??;
     let mut holder = view.holders.pop()?;
     holder.others.insert(0, view.key);

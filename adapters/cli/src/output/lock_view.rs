@@ -115,7 +115,7 @@ pub(crate) fn format_json_holder(holder: &Value) -> String {
 }
 
 /// Leaves out a user whose name is that of the holder.
-fn format_holder_names(holder: &[u8], user: &[u8], owner: &[u8]) -> String {
+pub(crate) fn format_holder_names(holder: &[u8], user: &[u8], owner: &[u8]) -> String {
     let user =
         (!user.is_empty() && user != holder).then(|| format!("user {}", terminal_safe_text(user)));
     let owner = (!owner.is_empty()).then(|| format!("owner {}", terminal_safe_text(owner)));

@@ -187,3 +187,22 @@ fn a_zone_is_added_by_a_verb_and_listed_with_what_it_uses() {
     assert_eq!(row.split_whitespace().nth(1), Some("7"));
     Terminal::run(&mut service.command(&["zone", "ls"])).wait_for("1 of 7");
 }
+
+#[test]
+fn rows_name_the_owner_of_a_lock_on_a_terminal_and_not_in_a_pipe() {
+    let service = Service::start();
+    let command = |line: &str| service.command(&Vec::from_iter(line.split(' ')));
+    let piped = |line: &str| service.run_ok(&Vec::from_iter(line.split(' ')));
+    piped("limit add l --group k --max 2");
+    let token = piped("acquire a --limits k=v --ttl 1h --holder job --owner qa");
+    let fence = token.split('.').next().expect("it begins with the fence");
+    let mut waiter = Terminal::run(&mut command("acquire a --wait 1h --holder b"));
+    waiter.wait_for("waiting for a, held by job (owner qa) under fence");
+    Terminal::run(&mut command("observe a")).wait_for("job (owner qa)   fence");
+    let revoke = format!("revoke a --fence {fence} --reason test");
+    for line in ["queue", "explain --limits k=v", &revoke] {
+        Terminal::run(&mut command(line)).wait_for("job (owner qa)");
+        let text = piped(line);
+        assert!(text.contains("job") && !text.contains("owner"), "{text}");
+    }
+}

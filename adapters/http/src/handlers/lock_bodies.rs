@@ -299,21 +299,15 @@ impl<'a> GrantBody<'a> {
         let item = item.map(ItemBody::of);
         Self { item, ..self }
     }
+
+    pub(crate) fn with_warnings(self, warnings: Vec<Cow<'static, str>>) -> Self {
+        Self { warnings, ..self }
+    }
 }
 
-/// The lock was granted. `warnings` tell the client what it may have meant differently.
-pub(crate) fn grant_response(
-    (grant, token): (&Grant, &TokenText),
-    (location, item): (Option<String>, Option<&ItemView>),
-    slot: Slot,
-    warnings: Vec<String>,
-) -> Response {
-    let mut body = GrantBody::of(grant, token)
-        .with_location(location)
-        .with_item(item);
-    body.warnings.extend(warnings.into_iter().map(Cow::Owned));
-    let mut response = json_ok_at_slot(slot, &body);
-    if grant.replayed {
+pub(crate) fn grant_response(body: &GrantBody<'_>, slot: Slot) -> Response {
+    let mut response = json_ok_at_slot(slot, body);
+    if body.replayed {
         let headers = response.headers_mut();
         headers.insert(IDEMPOTENT_REPLAYED, HeaderValue::from_static("true"));
     }

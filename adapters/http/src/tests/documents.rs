@@ -150,23 +150,26 @@ fn granted() -> Vec<(&'static str, Response)> {
     vec![
         (
             "granted",
-            lock_bodies::grant_response((&grant(), &token_text()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response(&lock_bodies::GrantBody::of(&grant(), &token_text()), SLOT),
         ),
         (
             "granted, to a session",
-            lock_bodies::grant_response((&entered, &token_text()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response(&lock_bodies::GrantBody::of(&entered, &token_text()), SLOT),
         ),
         (
             "granted, static",
-            lock_bodies::grant_response((&fixed, &token_text()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response(&lock_bodies::GrantBody::of(&fixed, &token_text()), SLOT),
         ),
         (
             "granted, to an end",
-            lock_bodies::grant_response((&ends, &token_text()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response(&lock_bodies::GrantBody::of(&ends, &token_text()), SLOT),
         ),
         (
             "granted, replayed",
-            lock_bodies::grant_response((&replayed, &token_text()), (None, None), SLOT, Vec::new()),
+            lock_bodies::grant_response(
+                &lock_bodies::GrantBody::of(&replayed, &token_text()),
+                SLOT,
+            ),
         ),
     ]
 }

@@ -4,9 +4,9 @@ use crate::args::{DryRunArgs, ServiceOutputArgs, parse_duration, parse_lock_name
 use crate::commands::admin::cause_args::CauseArgs;
 use crate::commands::claim::explain::print_dry_run;
 use crate::connect::native_client::connect_client;
+use crate::output::blockers::{format_name, rows_have_users};
 use crate::output::client_errors::error_with_holders;
 use crate::output::duration::{format_duration_rounded_up, to_millis};
-use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::lock_view;
@@ -15,7 +15,7 @@ use crate::output::text::utf8_lossy;
 use clap::Args;
 use serde_json::json;
 use std::time::Duration;
-use tenure_client::{ClientRequest, Fence, Force, Forced, Key, codes};
+use tenure_client::{ClientRequest, Fence, Force, Forced, HolderView, Key, codes};
 
 /// The arguments of `revoke`.
 #[derive(Debug, Args)]
@@ -61,15 +61,17 @@ pub(crate) async fn force_unlock(taking: &ForceArgs, after_ms: Option<u64>) -> R
     let seen = client.inspect(taking.name.clone()).await?.value;
     let mut holders = seen.holders.into_iter();
     let held = holders.find(|holder| holder.fence == force.fence);
-    let others = held.map_or_else(Vec::new, |held| held.others);
+    let others = held.as_ref().map_or(&[][..], |held| &held.others);
     if taking.trial.explain {
         print_dry_run(&client, ClientRequest::Force(force), output).await?;
         let others =
-            lock_view::sibling_locks_line(&others).filter(|_| output == OutputFormat::Table);
+            lock_view::sibling_locks_line(others).filter(|_| output == OutputFormat::Table);
         return print_lines(others);
     }
     match client.force_unlock(force).await {
-        Ok(forced) => print_force_unlock_result(&taking.name, &others, &forced, after_ms, output),
+        Ok(forced) => {
+            print_force_unlock_result(&taking.name, held.as_ref(), &forced, after_ms, output)
+        }
         Err(error) if error.is(codes::NOT_LEASED) => {
             Err(Exit::refused(format!("{error}: use `tenure force-unlock`")))
         }
@@ -78,15 +80,16 @@ pub(crate) async fn force_unlock(taking: &ForceArgs, after_ms: Option<u64>) -> R
 }
 
 /// Prints a grant that was taken from its holder, or that was revoked and ends after `after_ms`.
-/// `others` are the other locks of its claim.
 fn print_force_unlock_result(
     name: &Key,
-    others: &[Key],
+    held: Option<&HolderView>,
     forced: &Forced,
     after_ms: Option<u64>,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    let (holder, fence) = (terminal_safe_text(&forced.holder), forced.fence);
+    let others = held.map_or(&[][..], |held| &held.others);
+    let holder = format_name(&forced.holder, held.filter(|_| rows_have_users()));
+    let fence = forced.fence;
     let remaining_ms = forced.remaining.map(to_millis);
     if output == OutputFormat::Json {
         return print_line(json!({

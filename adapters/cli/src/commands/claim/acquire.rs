@@ -3,7 +3,9 @@
 use crate::args::{AcquireArgs, AcquireCommandArgs, ClaimArgs, Ttl, holder_name};
 use crate::commands::claim::enclosing_locks;
 use crate::commands::claim::newest::claim_unless_overtaken;
-use crate::commands::claim::taint_notice::print_taints_while_waiting;
+use crate::commands::claim::wait_notices::{
+    print_holder_while_waiting, print_taints_while_waiting,
+};
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
 use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
@@ -37,6 +39,7 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     let claimed = select! { biased;
         exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
         never = print_taints_while_waiting(request.clone()) => match never {},
+        never = print_holder_while_waiting(&client, request.clone(), &acquire.claim) => match never {},
         claimed = claim_unless_overtaken(&client, newest, &acquire.claim, request, claim) => claimed,
     };
     let outcome = match claimed {
@@ -140,13 +143,7 @@ pub(crate) async fn report_acquire_result(
 ) -> Result<Guard, Exit> {
     match outcome {
         Ok(guard) => {
-            for warning in guard.grant().warnings() {
-                let warning = match has_owner {
-                    true => {
-                        warning.replace("someone must force-unlock it", "release it with --owner")
-                    }
-                    false => warning.to_owned(),
-                };
+            for warning in guard.grant().warnings_for(has_owner) {
                 eprintln!("tenure: warning: {warning}");
             }
             let written_on = guard.grant().key();

@@ -41,7 +41,7 @@ pub(crate) async fn explain_acquire(words: &ExplainArgs) -> Result<(), Exit> {
         None => None,
     };
     if let (Some(limits), OutputFormat::Table) = (&limits, args.view.output) {
-        limits.print()?;
+        limits.print(&client).await?;
     }
     let details = Map::from_iter(limits.map(|limits| ("limits".to_owned(), limits.to_json())));
     let printed = print_dry_run_result(&client, &explained, claim, details, args.view.output);

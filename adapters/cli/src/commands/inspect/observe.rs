@@ -2,6 +2,7 @@
 
 use crate::args::{ServiceOutputArgs, parse_lock_name};
 use crate::connect::native_client::connect_client;
+use crate::output::blockers::name_holder_in_row;
 use crate::output::client_errors::tolerate_outage;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
@@ -9,7 +10,7 @@ use crate::output::print::{OutputFormat, print_line};
 use crate::output::text::{to_hex, utf8_lossy};
 use clap::Args;
 use serde_json::json;
-use tenure_client::{Key, Leader};
+use tenure_client::{Client, Key, Leader};
 
 /// The arguments of `observe`.
 #[derive(Debug, Args)]
@@ -27,13 +28,15 @@ pub(crate) async fn observe_leader(observe: &ObserveArgs) -> Result<(), Exit> {
     let mut observing = election.observe().await?;
     loop {
         match observing.next().await {
-            Ok(leader) => print_line(format_leader(leader.as_ref(), observe.view.output))?,
+            Ok(leader) => {
+                print_line(format_leader(&client, leader.as_ref(), observe.view.output).await)?
+            }
             Err(error) => tolerate_outage(&error)?,
         }
     }
 }
 
-fn format_leader(leader: Option<&Leader>, output: OutputFormat) -> String {
+async fn format_leader(client: &Client, leader: Option<&Leader>, output: OutputFormat) -> String {
     let value = leader.and_then(|leader| leader.value.as_deref());
     match (leader, output) {
         (None, OutputFormat::Json) => "null".to_owned(),
@@ -46,10 +49,8 @@ fn format_leader(leader: Option<&Leader>, output: OutputFormat) -> String {
         })
         .to_string(),
         (Some(leader), OutputFormat::Table) => {
-            let (holder, value) = (
-                terminal_safe_text(&leader.holder),
-                value.map(terminal_safe_text).unwrap_or_default(),
-            );
+            let holder = name_holder_in_row(client, &leader.holder, leader.fence).await;
+            let value = value.map(terminal_safe_text).unwrap_or_default();
             let row = format!("{holder}   fence {}   {value}", leader.fence);
             row.trim_end().to_owned()
         }

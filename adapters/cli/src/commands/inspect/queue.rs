@@ -4,8 +4,10 @@ use crate::args::{ServiceOutputArgs, parse_lock_prefix};
 use crate::commands::inspect::client_table::{CUT, format_session_locks, print_all_pages};
 use crate::connect::http::percent_encode;
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
+use crate::output::blockers::rows_have_users;
 use crate::output::duration::format_optional_duration;
 use crate::output::exit::Exit;
+use crate::output::lock_view::format_json_holder;
 use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::text::join_with;
 use clap::Args;
@@ -29,13 +31,15 @@ pub(crate) struct QueueArgs {
 /// Lists the claims, the oldest first.
 pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
     let head = ["TICKET", "WAITS", "CLIENT", "LOCKS", "BLOCKED BY"];
+    let name = match rows_have_users() {
+        true => format_json_holder,
+        false => |claim: &Value| safe_json_text(&claim["holder"]),
+    };
     let row = |one: &Value| {
-        let (id, waits) = (
-            safe_json_text(&one["ticket"]),
-            format_optional_duration(one["waiting_ms"].as_u64()),
-        );
+        let id = safe_json_text(&one["ticket"]);
+        let waits = format_optional_duration(one["waiting_ms"].as_u64());
         let by = array_or_empty(&one["blocked_by"]);
-        let names: BTreeSet<String> = by.iter().map(|by| safe_json_text(&by["holder"])).collect();
+        let names: BTreeSet<String> = by.iter().map(name).collect();
         let more = (by.len() >= BLOCKERS_SHOWN_MAX).then(|| CUT.to_owned());
         let by = join_with(names.into_iter().chain(more), ", ");
         let by = join_with(
@@ -44,13 +48,7 @@ pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
                 .chain(Some(by).filter(|by| !by.is_empty())),
             ": ",
         );
-        [
-            id,
-            waits,
-            safe_json_text(&one["holder"]),
-            format_session_locks(one),
-            by,
-        ]
+        [id, waits, name(one), format_session_locks(one), by]
     };
     // Even an empty prefix selects only paths, and no locks on pairs.
     let filter = match queue.prefix.as_str() {

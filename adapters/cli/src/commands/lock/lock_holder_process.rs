@@ -14,26 +14,23 @@ use super::signal_forwarding;
 use super::spawn_and_reap::set_process_name;
 use super::supervisor::sleep_until;
 use super::supervisor_handle::SupervisorHandle;
-use crate::args::{ClaimArgs, LockArgs, RunArgs, Ttl, holder_name, piped_secrets};
+use crate::args::{LockArgs, RunArgs, Ttl, holder_name, piped_secrets};
 use crate::commands::claim::acquire::{build_lock_request, report_acquire_result};
 use crate::commands::claim::enclosing_locks::{self, ENCLOSING_LOCKS};
 use crate::commands::claim::newest::claim_unless_overtaken;
-use crate::commands::claim::taint_notice::print_taints_while_waiting;
-use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
+use crate::commands::claim::wait_notices::{
+    print_holder_while_waiting, print_taints_while_waiting,
+};
+use crate::connect::native_client::{client_options, close_client};
 use crate::connect::{lock_loss_reason, notes};
-use crate::output::blockers::{describe_blocker, describe_blockers};
 use crate::output::exit::{Code, Exit};
 use crate::output::server_log;
 use crate::output::text::join_with;
 use rustix::process::{Pid, getppid, setsid};
-use std::convert::Infallible;
 use std::fs::File;
-use std::future::pending;
 use std::io::{self, BufReader};
 use std::time::Duration;
-use tenure_client::{
-    Client, Error, Explained, GrantEvent, Guard, LockRequest, SessionOptions, codes,
-};
+use tenure_client::{Client, Error, GrantEvent, Guard, SessionOptions, codes};
 use tenure_core::base::limits::{TTL_MS_MAX, WAIT_MS_MAX};
 use tenure_core::base::time::HostTime;
 use tenure_rt::{clock, lease_clock, select};
@@ -193,39 +190,6 @@ fn sigterm_margin(lock: &LockArgs) -> Duration {
 /// How long before the end of a lease with this ttl the command is asked to end.
 pub(super) fn sigterm_margin_for_ttl(ttl: Duration) -> Duration {
     TERMINATE_MARGIN_MAX.min(ttl / 4)
-}
-
-/// Prints which client holds the lock, if it is not granted soon.
-async fn print_holder_while_waiting(
-    client: &Client,
-    request: LockRequest,
-    claim: &ClaimArgs,
-) -> Infallible {
-    clock::sleep(NOTICE_DELAY).await;
-    let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
-    let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {
-        return pending().await;
-    };
-    // Only the refusal of a claim that does not wait names the full limit.
-    if claim.limits.is_some()
-        && let Ok(Explained::Fail(no)) = explain(request.wait(Duration::ZERO)).await
-        && no.code == codes::LIMITED.number
-    {
-        let holders = describe_blockers(client, &no.by, None).await;
-        eprintln!("tenure: waiting for a permit: {}{holders}", no.text);
-    } else if let Some(by) = by.first() {
-        let subject = match (&*claim.names, &*claim.and, &claim.limits) {
-            _ if claim.count > 1 => format!("{} locks of the pool", claim.count),
-            ([one], [], None) if claim.or.is_empty() => one.to_string(),
-            ([], _, None) => "a lock of the pool".to_owned(),
-            (_, _, None) => "one of its locks".to_owned(),
-            ([], [], Some(_)) => "a permit of a limit".to_owned(),
-            (_, _, Some(_)) => "one of its locks or limits".to_owned(),
-        };
-        let holder = describe_blocker(client, by, Some(&claim.claimed_locks())).await;
-        eprintln!("tenure: waiting for {subject}, held by {holder}");
-    }
-    pending().await
 }
 
 /// The client that takes the lock. With `--grace` it has a session, and the lock lives with that.

@@ -5,7 +5,7 @@
 //! and the grant too, is sent only if the lease outlasts the trust that it gives.
 
 use crate::context::{Context, next_answer_with_token};
-use crate::handlers::acquire::wait::{await_turn, claim_result_response};
+use crate::handlers::acquire::wait::{WaitOptions, await_turn, claim_result_response};
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::response::streamed_body::with_streamed_body;
@@ -109,9 +109,10 @@ pub(crate) async fn acquire_while_connected(
     // The lock may still be granted later. It is released then.
     let ended = ended.await.ok_or_else(outcome_unknown)??;
     // Nothing can be added to an answer that continues.
-    let warnings = [warnings, context.field_warnings()].concat();
+    let mut options = WaitOptions::new(RetryIdentity::None, None);
+    options.warnings = [warnings, context.field_warnings()].concat();
     let (Answer::Granted(grant), Some((token, _)), slot) = &ended else {
-        return claim_result_response(context, ended, None, warnings);
+        return claim_result_response(context, ended, None, options);
     };
     let mut lock = ConnectionLock {
         context: context.clone().without_arrival_time(),
@@ -124,7 +125,7 @@ pub(crate) async fn acquire_while_connected(
         Ok(None) => return Err(Problem::from_refusal(Refusal::Over, None, *slot)),
         Ok(Some(_)) | Err(_) => return Err(outcome_unknown()),
     };
-    let response = claim_result_response(context, ended, None, warnings)?;
+    let response = claim_result_response(context, ended, None, options)?;
     lock.is_delivered = true;
     let (lines, more) = mpsc::channel(1);
     drop(spawn(lock.hold(valid_until, heartbeat, lines)));

@@ -35,6 +35,7 @@ pub(crate) struct WaitOptions {
     pub(crate) content: Option<Box<ClaimContent>>,
     /// For a client that gets the lock.
     pub(crate) warnings: Vec<String>,
+    pub(crate) has_owner: bool,
 }
 
 impl WaitOptions {
@@ -46,6 +47,7 @@ impl WaitOptions {
             ask_again: None,
             content: None,
             warnings: Vec::new(),
+            has_owner: false,
         }
     }
 }
@@ -114,7 +116,7 @@ impl Context {
                 };
                 return Ok(self.announce_offer(waiting, options.client));
             }
-            decided => return claim_result_response(self, decided, None, options.warnings),
+            decided => return claim_result_response(self, decided, None, options),
         };
         Box::pin(self.await_ticket(waiting, options)).await
     }
@@ -145,7 +147,7 @@ impl Context {
                 (Answer::Offered { .. }, _, slot) => {
                     Ok(self.announce_offer(WaitingCall { slot, ..waiting }, options.client))
                 }
-                ended => claim_result_response(self, ended, waiting.position, options.warnings),
+                ended => claim_result_response(self, ended, waiting.position, options),
             },
             () = is_to_ask_again => {}
             // The log ends the wait (rule 32). If it does not, return the position.
@@ -205,7 +207,7 @@ impl Context {
                 | Answer::Refused(Refusal::NoSuchTicket),
                 ..,
             ) => Ok(ticket_response(&waiting, options.client)),
-            ended => claim_result_response(self, ended, waiting.position, options.warnings),
+            ended => claim_result_response(self, ended, waiting.position, options),
         }
     }
 }
@@ -230,22 +232,23 @@ pub(crate) async fn await_turn(
     }
 }
 
-/// The response to a claim that has ended its wait. `warnings` are for a client that got the lock.
+/// The response to a claim that has ended its wait.
 pub(crate) fn claim_result_response(
     context: &Context,
     (answer, held, slot): AnswerWithToken,
     position: Option<u64>,
-    warnings: Vec<String>,
+    options: WaitOptions,
 ) -> HandlerResult {
     match (answer, held) {
         (Answer::Granted(grant), Some((token, item))) => {
-            let found = (chosen_lock_url(context, &grant), item.as_deref());
-            Ok(lock_bodies::grant_response(
-                (&grant, &token),
-                found,
-                slot,
-                warnings,
-            ))
+            let mut warnings =
+                Vec::from_iter(grant.warnings_for(options.has_owner).map(Into::into));
+            warnings.extend(options.warnings.into_iter().map(Into::into));
+            let body = lock_bodies::GrantBody::of(&grant, &token)
+                .with_location(chosen_lock_url(context, &grant))
+                .with_item(item.as_deref())
+                .with_warnings(warnings);
+            Ok(lock_bodies::grant_response(&body, slot))
         }
         (Answer::Refused(refusal), _) => Err(Problem::from_refusal(refusal, position, slot)),
         (answer, _) => Err(answer_to_problem(answer, slot)),

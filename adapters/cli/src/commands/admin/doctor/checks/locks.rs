@@ -3,6 +3,7 @@
 use super::{Check, ClusterFindings, alerts};
 use crate::commands::admin::doctor::collect_state::ReportedLock;
 use crate::output::duration::format_duration;
+use crate::output::lock_view::format_holder_names;
 use tenure_server::console::shell_quote;
 
 /// How long a lock without a timeout may be held without a warning while others wait for it.
@@ -18,7 +19,9 @@ fn check_stuck_lock(lock: &ReportedLock) -> Option<Check> {
     let is_endless = holder.remaining_ms.is_none() && holder.session.is_none();
     let is_stuck = is_endless && lock.waiting > 0 && holder.held_ms > STUCK_MS;
     let (name, waiting, fence) = (&lock.lock, lock.waiting, holder.fence);
-    let (holder_name, since) = (&holder.holder, format_duration(holder.held_ms));
+    let user = holder.user.as_bytes();
+    let holder_name = format_holder_names(holder.holder.as_bytes(), user, holder.owner.as_bytes());
+    let since = format_duration(holder.held_ms);
     is_stuck.then(|| {
         let word = shell_quote::quote(name);
         let summary = format!("{waiting} clients wait for {name}, which {holder_name} has held for {since}");
