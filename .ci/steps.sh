@@ -137,7 +137,7 @@ for package in json.load(sys.stdin)["packages"]:
 
 full_size_tests() {
   TENURE_FULL_SIZE=1 TENURE_TEST_PART=core cargo_test --lib &&
-    TENURE_FULL_SIZE=1 TENURE_TEST_PACKAGES=tenure-http cargo_test --lib -- large_state::
+    TENURE_FULL_SIZE=1 TENURE_TEST_PACKAGES=tenure-http cargo_test --lib -- large_state:: pools::each_strategy
 }
 
 # `--all-targets` leaves out the long test programs.

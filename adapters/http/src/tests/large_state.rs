@@ -21,8 +21,12 @@ struct Size {
     crowd: usize,
 }
 
+pub(super) fn is_full_size() -> bool {
+    std::env::var_os("TENURE_FULL_SIZE").is_some_and(|value| value == "1")
+}
+
 static SIZE: LazyLock<Size> = LazyLock::new(|| {
-    let is_full = std::env::var_os("TENURE_FULL_SIZE").is_some_and(|value| value == "1");
+    let is_full = is_full_size();
     let locks = if is_full { 1_000_000 } else { 25_000 };
     Size {
         locks,

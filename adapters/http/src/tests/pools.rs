@@ -1,5 +1,6 @@
 //! Claims that find their locks by labels.
 
+use super::large_state::is_full_size;
 use super::test_server::{World, test};
 use super::users::add;
 use http::Method;
@@ -26,7 +27,7 @@ fn claim(strategy: &str) -> String {
 #[test]
 fn each_strategy_uses_all_of_a_large_pool_and_only_what_the_user_may_lock() {
     test(async {
-        let size = 80;
+        let size = if is_full_size() { 2_000 } else { 80 };
         for strategy in STRATEGIES {
             let world = World::with_pool(size).await;
             world

@@ -1,8 +1,14 @@
 //! Bookings and freezes, with the permissions of their users.
 
-use super::test_server::{TestResponse, World, test};
+use super::test_server::{Script, TestResponse, World, config, test};
 use super::users::add;
 use http::Method;
+use std::time::Duration;
+use tenure_core::base::ids::{Fence, Slot};
+use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::{Answer, Blocker, Refusal};
+use tenure_core::protocol::command::Mode;
+use tenure_rt::clock;
 
 impl World {
     pub(super) async fn post_ok(&self, address: &str) -> TestResponse {
@@ -34,6 +40,47 @@ fn a_refusal_tells_who_has_a_booking_and_for_how_long() {
                 .post(address)
                 .await
                 .assert_problem(400, "bad-value", Some("ttl"));
+        }
+    });
+}
+
+#[test]
+fn a_refusal_does_not_wait_for_a_lookup_that_gets_no_answer() {
+    test(async {
+        let by = vec![Blocker {
+            holder: "ann".into(),
+            fence: Fence::new(7),
+            mode: Mode::Exclusive,
+            delay_ms: None,
+        }];
+        let refusal = Reply::Decided {
+            answer: Answer::Refused(Refusal::Held { by }),
+            token: None,
+            item: None,
+            slot: Slot::new(1),
+            unheard: None,
+        };
+        let margin = Duration::from_secs(3600);
+        let world = World::start(Script(vec![vec![refusal]]), config(3), margin).await;
+        let got = clock::timeout(Duration::from_secs(5), world.post("/v1/locks/a")).await;
+        let got = got.expect("the lookup has a timeout of its own");
+        got.assert_problem(423, "held", None);
+        assert_eq!(got.json()["holders"][0]["holder"], "ann");
+    });
+}
+
+#[test]
+fn an_owner_is_told_to_release_a_lock_that_never_expires() {
+    test(async {
+        let world = World::real().await;
+        world.post_ok("/v1/locks/busy?ttl=1s").await;
+        for name in ["busy", "free"] {
+            let address = format!("/v1/locks/{name}?ttl=none&owner=qa&wait=1m");
+            let text = world.post_ok(&address).await.text;
+            assert!(
+                text.contains("by its owner") && !text.contains("force-unlock"),
+                "{text}"
+            );
         }
     });
 }

@@ -97,7 +97,7 @@ impl Peers for NoIo {
 
 /// Sends the next of these lists of replies to each request, and nothing once there is none left.
 /// With an empty list the node does not answer that request.
-struct Script(Vec<Vec<Reply>>);
+pub(super) struct Script(pub(super) Vec<Vec<Reply>>);
 
 impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {

@@ -156,7 +156,7 @@ pub(super) fn release_of(world: &World, tag: Tag) -> ClientRequest {
     })
 }
 
-fn install_count(world: &World, node: u64) -> usize {
+pub(super) fn install_count(world: &World, node: u64) -> usize {
     let installed = |(of, note): &&(u64, OperatorEvent)| {
         *of == node && matches!(note, OperatorEvent::Installed { .. })
     };

@@ -13,7 +13,10 @@ use tenure_core::base::ids::{Fence, RequestId, Tag};
 use tenure_core::base::limits::DISMISSALS_MAX;
 use tenure_core::config::{Access, Change};
 use tenure_core::machine::OldTokenCount;
-use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget};
+use tenure_core::node::NodeLimits;
+use tenure_core::node::input::{
+    Admin, ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget,
+};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{
@@ -84,24 +87,24 @@ fn read_as_host(large: &mut LargeState) {
     rig.check("the host's reads", Sliced, 1);
 }
 
-/// The commands that end large parts of the state.
-/// Fills another queue as long as the one that has ended, and refuses all its claims by a taint.
-fn refuse_long_queue(rig: &mut Rig) {
-    let before = rig.machine().tickets_len();
-    rig.fill(1 + SIZE.waiters / 2, |_| {
-        claim("doomed", Mode::Exclusive, LONG_MS)
-    });
-    assert_eq!(rig.machine().tickets_len(), before + SIZE.waiters / 2);
-    rig.check("fill a queue", Sliced, SIZE.crowd);
-    let freeze = TagEdit::taints(
-        key("doomed"),
-        Tags::from_text("a=b").expect("they are tags"),
-    );
+/// It has a server of its own, since none takes that many clients beside those of the large state.
+#[test]
+fn a_taint_refuses_a_long_queue_in_short_rounds() {
+    let mut rig = Rig::new(NodeLimits::default());
+    rig.fill(1 + SIZE.waiters, |_| claim("a", Mode::Exclusive, LONG_MS));
+    assert_eq!(rig.machine().tickets_len(), SIZE.waiters);
+    let waiters = Vec::from_iter((1..rig.next_conn()).map(tag_of));
+    let freeze = TagEdit::taints(key("a"), Tags::from_text("a=b").expect("they are tags"));
     rig.fill(1, |_| ClientRequest::edit_tags(freeze.clone()));
-    rig.check("refuse a long queue", Sliced, 1);
-    assert_eq!(rig.machine().tickets_len(), before);
+    rig.check("fill and refuse a long queue", Sliced, 1);
+    for reply in rig.replies_to(&waiters) {
+        let is_tainted = matches!(answer(&reply), Answer::Refused(Refusal::Tainted { .. }));
+        assert!(is_tainted, "{reply:?}");
+    }
+    assert!(rig.faults().is_empty(), "{:#?}", rig.faults());
 }
 
+/// The commands that end large parts of the state.
 pub(super) fn end_all(large: &mut LargeState) {
     let (rig, (session, _)) = (&mut large.rig, large.session);
     rig.fill(1, |_| ClientRequest::RemoveLimit {
@@ -113,7 +116,6 @@ pub(super) fn end_all(large: &mut LargeState) {
     rig.check("force a lock that many readers wait for", Sliced, 1);
     // A route has cancelled one of them.
     assert_eq!(before - rig.machine().tickets_len(), SIZE.waiters / 2 - 1);
-    refuse_long_queue(rig);
     let before = rig.machine().locks_len();
     let cause = cause();
     let kill = request_as("ops", ClientRequest::Kill(Kill { session, cause }));
@@ -357,6 +359,12 @@ impl Sender<'_> {
         let queued = self.request("wait in a long queue", waits);
         self.request("cancel", |n| ClientRequest::Cancel {
             ticket: ticket(&queued[n]),
+        });
+        let queued = self.request("wait in a long queue", waits);
+        self.request("skip a wait", |n| {
+            let ticket = ticket(&queued[n]);
+            let newer = Fence::new(7);
+            ClientRequest::Admin(Admin::SkipWait { ticket, newer })
         });
         let tags = self.open("wait in a long queue", Point, waits);
         self.large.rig.disconnect(&tags);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::limits::{ANSWER_MS, OFFER_MS, REQUEST_FRESHNESS};
-use crate::node::tests::snapshots::{acquire_locks, cluster_without_log_cache};
+use crate::node::tests::snapshots::{acquire_locks, cluster_without_log_cache, install_count};
 
 const ANSWER: Duration = Duration::from_millis(ANSWER_MS);
 
@@ -244,4 +244,41 @@ fn neither_a_recent_repeat_nor_a_server_that_returns_proves_a_client_alive() {
         let repeated = submit_repeatable(&mut world, 2);
         assert!(is_granted(&world, repeated), "{was_cut_off}");
     }
+}
+
+#[test]
+fn a_leader_that_finds_an_extended_offer_in_a_snapshot_does_not_shorten_it() {
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
+    world.isolate(3);
+    let line = release_to_repeatable(&mut world, REQUEST_FRESHNESS * 2);
+    acquire_locks(&mut world, 1, 0, 100);
+    world.cut.clear();
+    world.run(MS * 1_000);
+    let to = Some(NodeId::new(3));
+    world.step(1, Input::HandOver { to });
+    world.run(ANSWER * 2);
+    assert_eq!(world.leader(), 3);
+    assert!(install_count(&world, 3) > 0);
+    assert!(!is_granted(&world, line.second));
+    let repeated = submit_repeatable(&mut world, 2);
+    assert!(is_granted(&world, repeated));
+}
+
+#[test]
+fn a_server_that_finds_an_offer_in_a_snapshot_asks_its_client_to_repeat_the_claim() {
+    let mut world = cluster_without_log_cache(CatchUpBudget::default());
+    let held = world.submit(1, RetryIdentity::None, acquire("a", 0));
+    let waiting = submit_repeatable(&mut world, 2);
+    world.run(REQUEST_FRESHNESS * 2);
+    world.isolate(2);
+    let release = ClientRequest::release(proof(&grant(&world, held)));
+    world.submit(1, RetryIdentity::None, release);
+    acquire_locks(&mut world, 1, 0, 100);
+    world.cut.clear();
+    world.run(ANSWER / 2); // the first offer is still open
+    assert!(install_count(&world, 2) > 0);
+    assert!(matches!(world.answer(waiting), Answer::Offered { .. }));
+    assert_eq!(view(&mut world, 1, "a").holders, []);
+    let repeated = submit_repeatable(&mut world, 2);
+    assert!(is_granted(&world, repeated));
 }
