@@ -1,10 +1,12 @@
 // A company's day from 09:00 to 15:00 UTC, played against a real server within seconds: deployments,
-// cron jobs, elections, builds under a limit, a mail queue with failures, and one incident.
+// cron jobs, elections, builds under a limit, a mail queue with failures, bookings, one past incident
+// and five that last.
 //
 // The server's wall clock jumps from one minute of the plan to the next. Leases and waits take real
 // time, so the claims that are alive at the end report an age of seconds. The order and the outcomes
 // are always the same. If the machine stalls, the waits of the incident may end some minutes early.
 
+import assert from "node:assert/strict";
 import { WallClock } from "./clock.mjs";
 import { Server } from "./servers.mjs";
 
@@ -34,13 +36,21 @@ export const INCIDENT = {
 export const BLOCKED = { lock: "deploy/storefront/production", holder: jobUrl("storefront", 882514) };
 /** Each has a leader and two standbys, at the lock `leader/NAME`. */
 export const ELECTIONS = ["billing-scheduler", "mail-dispatcher", "outbox-relay", "search-indexer", "stock-importer"];
+/** Who suffers from the incidents that last at the end of the day. */
+export const VICTIMS = {
+  booking: [882101, 882188].map((job) => jobUrl("checkout-api", job)),
+  freeze: [882301, 882317, 882342, 882366].map((job) => jobUrl("mobile", job)),
+  pool: [882402, 882409, 882415].map((job) => jobUrl("mobile", job)),
+  rate: ["sync-1", "sync-2", "sync-3", "sync-4"],
+  item: ["invoice 5002", "invoice 5003", "invoice 5004"],
+};
 export const MAIL_FAILURES = ["550 5.2.2 mailbox full", "TimeoutError: connection to smtp-2.internal:587 timed out after 30 s"];
 
 /** The real time that the incident allows for each of its minutes: this at least, and this many times what earlier minutes took. */
 const INCIDENT_MINUTE_MS = 120;
 const INCIDENT_MARGIN = 2.5;
 const REPOS = ["storefront", "payments", "search", "checkout-api"];
-const USERS = { ci: "lock *", cron: "lock cron/*", [INCIDENT.operator]: "admin" };
+const USERS = { ci: "lock *", cron: "lock cron/*", [INCIDENT.operator]: "admin", ann: "lock staging/*", bob: "lock staging/*", mei: "lock staging/*", rita: "force deploy/*", lab: "lock dev/*" };
 
 /** A server with a clock of its own, and the plan of its day. */
 class Company extends Server {
@@ -102,6 +112,16 @@ class Company extends Server {
     return { granted };
   }
 
+  /** Plans a request below `/v1/`. */
+  post(clock, path, form, user) {
+    this.at(minuteOf(clock), () => this.ask("POST", `/v1/${path}`, form, this.users[user]));
+  }
+
+  /** Plans a claim that the server refuses with this code. */
+  refuse(minute, code, lock, form) {
+    this.at(minute, () => assert.rejects(this.claim(lock, form, "ci"), new RegExp(`"code":"${code}"`)));
+  }
+
   /** Plans a claim that asks at one minute, and releases its lock at another. It must have the lock by then. */
   hold(asks, ends, lock, form, user) {
     let claim;
@@ -126,6 +146,7 @@ export async function startCompany({ quietLocks = 0, ...options }) {
     }
     await takeQuietLocks(company, quietLocks);
     for (const plan of [planElections, planCronJobs, planDeployments, planIncident, planBuilds, planMails, planDevices, planSessions]) plan(company);
+    for (const plan of [planBookings, planFreeze, planBrokenPool, planThrottledTenant, planPoisonedItem]) plan(company);
     await company.play();
     return company;
   } catch (error) {
@@ -282,4 +303,58 @@ function planSessions(company) {
       if (wants) await session.wait(wants, {});
     });
   }
+}
+
+/**
+ * People share five systems. Bob forgets the booking of the one that pipelines need.
+ * @param {Company} company
+ */
+function planBookings(company) {
+  for (let system = 1; system <= 5; system++) company.post("09:00", `locks/staging/${system}:label`, { set: "env=staging" });
+  const book = (system, user, holder, from, to, more) => company.hold(minuteOf(from), to ? minuteOf(to) : Infinity, `staging/${system}`, { holder, owner: user, ...more }, user);
+  book(1, "bob", "load test", "09:20", "", { ttl: "3d", value: "branch feature/checkout" });
+  book(2, "mei", "release candidate", "09:45", "12:10");
+  book(2, "ann", "customer demo", "13:05", "", { ttl: "3h" });
+  book(3, "ann", "payment tests", "10:15", "11:50");
+  book(3, "mei", "search ranking", "12:30", "", { ttl: "19h" });
+  book(4, "bob", "schema migration", "11:00", "13:20");
+  company.post("12:40", "locks/staging/5:taint", { set: 'broken="disk full"' }, "mei");
+  for (const [index, holder] of VICTIMS.booking.entries()) company.hold(minuteOf("13:10") + 25 * index, Infinity, "staging/1", { holder }, "ci");
+}
+
+/** @param {Company} company */
+function planFreeze(company) {
+  company.hold(minuteOf("13:32"), minuteOf("13:39"), "deploy/mobile/production", { holder: jobUrl("mobile", 881902) }, "ci");
+  company.post("13:45", "locks:taint", { prefix: "deploy/mobile/", set: 'freeze="store review"' }, "rita");
+  for (const [index, holder] of VICTIMS.freeze.entries()) company.refuse(minuteOf("14:28") + 6 * index, "tainted", "deploy/mobile/production", { holder });
+}
+
+/** @param {Company} company */
+function planBrokenPool(company) {
+  const pool = { any: "first", labels: "kind=android" };
+  for (let phone = 1; phone <= 8; phone++) {
+    company.post("09:00", `locks/dev/pixel-${phone}:label`, { set: pool.labels }, "lab");
+    company.hold(NOON + 5 * phone, NOON + 40 + 7 * phone, `dev/pixel-${phone}`, { holder: jobUrl("mobile", 881700 + phone) }, "lab");
+    if (phone < 8) company.post("14:28", `locks/dev/pixel-${phone}:taint`, { set: 'broken="usb hub"' }, "lab");
+  }
+  for (const [index, holder] of [jobUrl("mobile", 882390), ...VICTIMS.pool].entries()) company.hold(minuteOf("14:30") + 3 * index, Infinity, undefined, { ...pool, holder }, "lab");
+}
+
+/** @param {Company} company */
+function planThrottledTenant(company) {
+  const call = { limits: "tenant=acme", wait: "0s" };
+  company.at(START, () => company.ask("PUT", "/v1/limits/api-calls", { group: "tenant", max: 2, per: "1h" }));
+  for (const holder of ["import-1", "import-2"]) company.hold(minuteOf("14:46"), minuteOf("14:46"), undefined, { ...call, holder }, "ci");
+  for (const [index, holder] of VICTIMS.rate.entries()) company.refuse(minuteOf("14:48") + index, "limited", undefined, { ...call, holder });
+}
+
+/** @param {Company} company */
+function planPoisonedItem(company) {
+  const take = () => company.ask("POST", "/v1/queues/invoices:take", { holder: "billing-1", wait: "30s", ttl: "1h" });
+  for (const data of ["invoice 5001", ...VICTIMS.item]) company.post("13:55", "queues/invoices/items", { channel: "customer=c17", data, attempts: "none" });
+  company.at(minuteOf("13:56"), async () => {
+    const { location, token } = await take();
+    await company.ask("POST", `${location}:fail`, { reason: "KeyError: vat_id" }, { "lock-token": token });
+  });
+  company.at(END, take);
 }

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { after, afterEach, before, test } from "node:test";
 import { launch, openPage } from "./browser.mjs";
-import { BLOCKED, ELECTIONS, INCIDENT, MAIL_FAILURES, startCompany, timeOfDay } from "./company.mjs";
+import { BLOCKED, ELECTIONS, INCIDENT, MAIL_FAILURES, startCompany, timeOfDay, VICTIMS } from "./company.mjs";
 
 const PORT = Number(process.env.TENURE_UI_PORT ?? 20_000 + (process.pid % 1200) * 10);
 const DESKTOP = { width: 1280, height: 800 };
@@ -170,7 +170,46 @@ test("the overview shows a blocked deployment beside five elections, failed item
   assert.deepEqual((await titles("Long waits")).filter((title) => LEADER_LOCKS.includes(title)), []);
   assert.deepEqual(await titles("Elections"), LEADER_LOCKS);
   await row("Failed items", `mails ${MAIL_FAILURES[0]}`).waitFor();
-  await row("Items without a worker", /^thumbnails .* 12$/).waitFor();
-  assert.deepEqual(await titles("Items without a worker"), ["thumbnails"]);
+  await row("Stuck items", /^thumbnails no worker .* 12$/).waitFor();
+  await row("Stuck items", /^invoices/).waitFor();
+  assert.deepEqual(await titles("Stuck items"), ["thumbnails", "invoices"]);
   await page.locator(".summary div:has(> .danger)", { hasText: "Failed items" }).waitFor();
+});
+
+const freeze = (hasText) => page.getByRole("list", { name: "Freezes" }).getByRole("listitem").filter({ hasText });
+
+for (const [incident, findCause, link, tableName, victims] of [
+  ["forgotten booking", () => row("Long waits", "staging/1 bob · load test"), "staging/1", "Queue", VICTIMS.booking],
+  ["forgotten freeze", () => freeze('deploy/mobile/* freeze="store review" set by rita, today 13:45'), "Who was refused", "Refused claims", VICTIMS.freeze],
+  ["broken pool", () => row("Long waits", 'pool kind=android 7 of 8 tainted: broken="usb hub"'), "kind=android", "Waiting jobs", VICTIMS.pool],
+  ["throttled tenant", () => row("Full limits", "api-calls · acme 2 of 2 per 1h"), "api-calls", "Refused claims", VICTIMS.rate],
+  ["poisoned item", () => row("Stuck items", /^invoices item \d+ ?, 2 attempts: KeyError: vat_id .* 4$/), "invoices", "Items", VICTIMS.item],
+]) {
+  test(`the first page names the cause of a ${incident}, and one click its victims`, async () => {
+    await show("overview");
+    await findCause().getByRole("link", { name: link }).click();
+    await page.getByRole("heading", { name: "Overview" }).waitFor({ state: "detached" });
+    for (const victim of victims) await row(tableName, victim.split("/").at(-1)).waitFor();
+  });
+}
+
+test("a starving pool does not blame its last device, and its history has each wait once", async () => {
+  await show("waits");
+  await page.locator(".graph .limit", { hasText: "pool kind=android 7 of 8 tainted" }).waitFor();
+  assert.doesNotMatch(await page.locator("main").textContent(), /pixel-8|882390/);
+  await show(`pools?labels=kind=android&from=${timeOfDay("14:45")}&to=${timeOfDay("14:55")}`);
+  await page.getByRole("region", { name: "Statistics" }).filter({ hasText: /Utilisation 1[23]% 8[78]% closed.*Longest wait 2\d min.*Longest hold [23]\d min/ }).waitFor();
+  await page.getByRole("button", { name: 'closed by broken="usb hub", still in force' }).nth(6).waitFor();
+  assert.equal(await page.getByRole("button", { name: "waited for" }).count(), VICTIMS.pool.length);
+});
+
+test("a frozen lock and a used rate do not look free in the past", async () => {
+  await show(`lock/deploy%2Fmobile%2Fproduction?at=${timeOfDay("14:30")}`);
+  await row("Closed at this time", 'freeze="store review" rita 2026-03-10 13:45').waitFor();
+  await page.getByRole("button", { name: 'closed by freeze="store review"' }).waitFor();
+  assert.equal(await page.getByText("No client held").count(), 0);
+  await show(`limit/api-calls?at=${timeOfDay("14:50")}`);
+  await row("Closed at this time", "used permit of import-1").waitFor();
+  await show("overview");
+  await row("Refused claims", /^api-calls · acme limit api-calls ci .* 4$/).waitFor();
 });

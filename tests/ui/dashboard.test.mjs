@@ -165,7 +165,7 @@ onPage("a double click takes the lock once, and says so", "lock/twice", async (p
   await page.getByRole("button", { name: "Force-unlock" }).click();
   await page.getByText("The holder loses the lock at once").waitFor();
   await page.getByLabel("Reason").fill("host-7 burnt down");
-  const held = await holdBack(page, "**/*:force-unlock");
+  const held = await holdBack(page, /:force-unlock/);
   await page.getByRole("button", { name: "Take the lock" }).dblclick();
   held.go();
   await page.getByText("Taken. host-7 may still rely on it").waitFor();

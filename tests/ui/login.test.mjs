@@ -45,9 +45,8 @@ test("a user logs in with an API key, sees what it allows, and logs out", async 
   await page.getByRole("link", { name: "shop/1" }).waitFor();
   assert.equal(await page.getByText("bank/1").count(), 0);
   await page.goto(`${secure.base}/ui#/lock/shop%2F1`);
-  await page.getByRole("button", { name: "Force-unlock" }).click();
-  await page.getByText("user ann may not force shop/1").waitFor();
-  await page.getByRole("button", { name: "Close" }).click();
+  await page.getByRole("table", { name: "Holders" }).waitFor();
+  assert.equal(await page.getByRole("button", { name: "Force-unlock" }).count(), 0);
   // The tab keeps the key, and nothing else does.
   await page.reload();
   await page.locator("header").getByText("ann", { exact: true }).waitFor();

@@ -12,7 +12,7 @@ const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, heig
 const AROUND_INCIDENT = `from=${timeOfDay("13:30")}&to=${timeOfDay("14:45")}`;
 const lockRoute = (lock) => `lock/${encodeURIComponent(lock)}`;
 
-/** The address of each view, and the table that appears last in it. */
+/** The address of each view, the table that appears last in it, and its user. */
 const VIEWS = {
   timeline: [`history?prefix=deploy/&${AROUND_INCIDENT}`, "Past events"],
   history: ["history?from=3h", "Past events"],
@@ -21,10 +21,12 @@ const VIEWS = {
   cluster: ["cluster", "Servers"],
   limit: ["limit/builds-per-repo", "Waiting jobs"],
   queue: ["queue/mails?from=3h", "Items"],
-  pools: ["pools", "Devices"],
+  pools: ["pools?labels=env=staging&from=6h", "Past events", "ann"],
+  book: ["pools?labels=env=staging", "Devices", "ann"],
+  bookings: ["overview", "Long waits", "ann"],
   sessions: ["sessions", "Sessions"],
   events: ["events", "Past events"],
-  overview: ["overview", "Items without a worker"],
+  overview: ["overview", "Stuck items"],
   locks: ["locks", "Locks"],
   waits: ["waits", "Elections"],
   gone: ["locks", "Locks"],
@@ -54,12 +56,19 @@ try {
 
 /** Opens a page, and waits until it shows all of a view. */
 async function openView(view, size, colorScheme) {
-  const [route, lastTable] = VIEWS[view];
-  const page = await openPage(browser, company, route, { viewport: SIZES[size], colorScheme, reducedMotion: "reduce", timezoneId: "UTC" });
+  const [route, lastTable, user] = VIEWS[view];
+  const page = await openPage(browser, company, route, { viewport: SIZES[size], colorScheme, reducedMotion: "reduce", timezoneId: "UTC", extraHTTPHeaders: company.users[user] });
   await page.getByRole("table", { name: lastTable, exact: true }).waitFor();
   await page.waitForFunction(() => !document.querySelector('main .soon, main [aria-busy="true"]'));
   if (route === "locks") await page.getByRole("navigation", { name: "Folders", exact: true }).waitFor();
   if (view === "overview") await page.getByRole("row", { name: BLOCKED.lock }).first().waitFor();
+  if (view === "pools" && size === "desktop") await page.setViewportSize({ ...SIZES.desktop, height: 728 });
+  if (view === "overview") await page.getByText("set by rita").waitFor();
+  if (view === "bookings") await page.getByRole("list", { name: "Your bookings" }).waitFor();
+  if (view === "book") {
+    await page.getByRole("button", { name: "Book …" }).click();
+    await page.getByLabel("Reason").fill("checkout tests");
+  }
   if (view === "force") {
     await page.getByRole("button", { name: "Force-unlock" }).click();
     await page.getByText("The holder loses").waitFor();

@@ -5,6 +5,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, afterEach, before, test } from "node:test";
 import { launch, openPage } from "./browser.mjs";
+import { startNginx } from "./nginx.mjs";
 import { Server } from "./servers.mjs";
 
 const PORT = Number(process.env.TENURE_UI_PORT ?? 20_000 + (process.pid % 1200) * 10);
@@ -26,10 +27,11 @@ after(async () => {
 const show = (route) => page.evaluate((hash) => (location.hash = hash), `#/${route}`);
 const table = (name, on = page) => on.getByRole("table", { name, exact: true });
 const row = (tableName, name, on = page) => table(tableName, on).getByRole("row", { name });
+const freezes = (hasText, on = page) => on.getByRole("list", { name: "Freezes" }).locator("p", { hasText });
 const lockPath = (lock) => `/v1/locks/${encodeURIComponent(lock)}`;
 const write = (lock, form) => server.ask("POST", `${lockPath(lock)}:write`, form);
 const freeze = (prefix, taints) => server.ask("POST", "/v1/locks:write", { prefix, taints });
-const expectCounts = (free, taken, tainted) => page.locator(".figures", { hasText: new RegExp(`^Free ${free} +Taken ${taken} +Tainted ${tainted} *$`) }).waitFor();
+const expectCounts = (free, taken, tainted) => page.locator(".figures", { hasText: new RegExp(`^Free ${free} +Taken ${taken} +Tainted ${tainted} `) }).waitFor();
 
 /** Adds a user, and returns the headers of its requests. */
 async function addUser(name, ...rights) {
@@ -68,12 +70,12 @@ test("a pool shows its free, taken and tainted devices, and follows their change
   await page.reload();
   await page.getByRole("navigation", { name: "Views" }).getByRole("link", { name: "Pools" }).click();
   await expectCounts(1, 2, 1);
-  await row("Devices", /^dev\/1 free$/).waitFor();
-  await row("Devices", /^dev\/2 taken debugging \(owner ann\) .*\d\d:\d\d:\d\d in [12] h$/).waitFor();
+  await row("Devices", /^dev\/1 free Book/).waitFor();
+  await row("Devices", /^dev\/2 taken ann · debugging to\w+ \d\d:\d\d · in [12] h/).waitFor();
   await row("Devices", "dev/3 tainted broken=screen").waitFor();
 
   await write("dev/4", { taints: "broken=battery" });
-  await row("Devices", "dev/4 tainted job-7 it is released broken=battery").waitFor();
+  await row("Devices", /^dev\/4 tainted job-7 broken=battery .*it is released/).waitFor();
   await write("dev/3", { taints: "" });
   await expectCounts(2, 1, 1);
   await freeze("dev/", "moving=lab");
@@ -94,9 +96,9 @@ test("the overview shows a freeze until it is lifted", async () => {
   await show("");
   await page.locator(".summary").waitFor();
   await freeze("deploy/", 'freeze="release week"');
-  await row("Freezes", 'deploy/* freeze="release week"').waitFor();
+  await freezes('deploy/* freeze="release week"').waitFor();
   await freeze("*", "incident=42");
-  await row("Freezes", /^\* incident=42$/).waitFor();
+  await freezes(/^\* incident=42 set today/).waitFor();
   for (const prefix of ["*", "deploy/"]) await freeze(prefix, "");
   await page.getByRole("heading", { name: "Freezes" }).waitFor({ state: "detached" });
 });
@@ -108,8 +110,8 @@ test("a user with narrow rights sees the freezes of its own locks, without an er
   for (const [name, rights] of Object.entries(users)) {
     const own = await openPage(browser, server, "", { extraHTTPHeaders: await addUser(name, ...rights) });
     await own.locator(".summary").waitFor();
-    await table("Freezes", own).waitFor();
-    assert.deepEqual(await table("Freezes", own).getByRole("cell").allTextContents(), ["ship/*", "freeze=audit"], name);
+    await freezes("ship/* freeze=audit set today", own).waitFor();
+    assert.equal(await freezes("", own).count(), 1, name);
     assert.equal(await own.getByRole("alert").count(), 0, name);
     assert.deepEqual(own.errors, []);
     await own.context().close();
@@ -117,8 +119,8 @@ test("a user with narrow rights sees the freezes of its own locks, without an er
   const stranger = await openPage(browser, server, "", { extraHTTPHeaders: await addUser("stranger", "lock other/*") });
   await stranger.locator(".summary").waitFor();
   await freeze("other/", "freeze=own");
-  await table("Freezes", stranger).waitFor();
-  assert.deepEqual(await table("Freezes", stranger).getByRole("link").allTextContents(), ["other/*"]);
+  await freezes("", stranger).waitFor();
+  assert.deepEqual(await freezes("", stranger).getByRole("link").allTextContents(), ["other/*"]);
   await stranger.context().close();
 });
 
@@ -131,7 +133,7 @@ test("a lock shows the taints of its prefix, and the waiting clients that they h
   await freeze("release/", "freeze=audit");
   await row("Queue", "nightly held back by a taint").waitFor();
   await row("Queue", /hotfix exclusive/).waitFor();
-  await page.getByText('This lock has the taints of release/*: freeze="audit".').getByRole("link").click();
+  await page.locator(".notice", { hasText: "freeze=audit on release/*" }).getByRole("link").click();
   await row("Locks", "release/prod held running tainted: freeze=audit on release/*").waitFor();
   await freeze("release/", "");
   await row("Locks", /^release\/prod held running \d/).waitFor();
@@ -158,6 +160,77 @@ test("a rate shows its period, and counts the calls that have ended", async () =
   await row("Full limits", 'mails · ann 2 of 2 per 90m').waitFor();
 });
 
+test("jobs that wait for a busy pool are no deadlock, and each is one line of the timeline", async () => {
+  for (const rig of ["rig/1", "rig/2"]) await write(rig, { labels: "kind=rig" });
+  for (const [holder, count] of [["busy", 1], ["pair-1", 2], ["pair-2", 2]]) {
+    await server.ask("POST", "/v1/locks", { any: "first", labels: "kind=rig", count, holder, ttl: "1h", wait: "1h", async: true }, { "idempotency-key": holder });
+  }
+  await show("waits");
+  await page.locator(".graph .limit", { hasText: "pool kind=rig" }).waitFor();
+  assert.equal(await page.locator(".graph .circle").count(), 0);
+  await show("history?prefix=rig/");
+  await page.locator(".timeline-row", { hasText: "rig/1 and 1 more" }).waitFor();
+  assert.equal(await page.getByRole("button", { name: "waited for" }).count(), 2);
+});
+
+test("a blank prefix does not freeze all locks", async () => {
+  await show("");
+  await page.getByRole("button", { name: "Freeze …" }).click();
+  await page.getByRole("dialog").getByLabel("Locks that begin with").fill(" ");
+  assert.equal(await page.locator('[name="prefix"]:invalid').count(), 1);
+  await page.keyboard.press("Escape");
+});
+
+test("only a holder that is a web address is a link", async () => {
+  const holders = ["https://ci.example/jobs/7", "javascript:alert(1)", "//ci.example/8", "https://ci.example/9 and more", "http://["];
+  for (const holder of holders) await server.take("linked", { holder, mode: "shared", ttl: "1h" });
+  await show("lock/linked");
+  await row("Holders", "javascript").waitFor();
+  assert.deepEqual(await table("Holders").getByRole("link").evaluateAll((links) => links.map(({ href }) => href)), [holders[0]]);
+});
+
+test("a run that a gate skips is no failure", async () => {
+  await server.ask("POST", "/v1/locks/newest:gate", { fence: 9 });
+  await assert.rejects(server.ask("POST", "/v1/locks/newest:gate", { fence: 7 }), /fence-behind/);
+  await show("lock/newest");
+  await row("Refused claims", "skipped, older than 9").waitFor();
+  assert.equal(await page.locator("main .danger").count(), 0);
+});
+
+test("the permit of a rate that expires is no failure", async () => {
+  await server.ask("PUT", "/v1/limits/texts", { group: "phone", max: 5, per: "1h" });
+  await server.ask("POST", "/v1/locks", { limits: "phone=a", ttl: "500ms" });
+  await show("limit/texts");
+  await row("Past events", "permit used").waitFor();
+  await page.getByRole("button", { name: /, permit used$/ }).waitFor();
+  assert.equal(await page.locator("main :is(.danger, .state.lost, .timeline-bar.lost)").count(), 0);
+});
+
+test("without users, a booking belongs to the name that was typed", async () => {
+  await show("");
+  await page.getByRole("button", { name: "Book …" }).click();
+  for (const [label, text] of Object.entries({ System: "desk", Reason: "demo", "Your name": "kim" })) await page.getByRole("dialog").getByLabel(label).fill(text);
+  await page.keyboard.press("Enter");
+  await page.getByRole("button", { name: "Close" }).click();
+  await page.getByRole("list", { name: "Your bookings" }).getByRole("link", { name: "desk" }).waitFor();
+  assert.equal((await server.ask("GET", "/v1/locks/desk")).holders[0].owner, "kim");
+});
+
+test("below the path of a proxy, the page books a name that the proxy would rewrite", { skip: !process.env.NGINX_PROGRAM && "TENURE_SKIP has nginx" }, async (t) => {
+  const nginx = await startNginx(PORT + 5, PORT, "/tenure");
+  t.after(nginx.stop);
+  const lock = "s3://bucket/../job:done";
+  const headers = await addUser("proxied", "lock s3:*");
+  const own = await openPage(browser, nginx, `lock/${encodeURIComponent(lock)}`, { extraHTTPHeaders: headers });
+  await own.getByRole("button", { name: "Book …" }).click();
+  await own.getByLabel("Reason").fill("restore");
+  await own.keyboard.press("Enter");
+  await own.getByText(`${lock} is yours`).waitFor();
+  assert.deepEqual(own.errors, []);
+  await own.context().close();
+  for (const path of ["/", "/ui/"]) assert.equal((await fetch(nginx.base + path, { headers })).url, `${nginx.base}/ui`);
+});
+
 test("reasons, owners, labels, taints and prefixes are text, and fit a phone", async () => {
   const markup = `<img src=x onerror="document.title=1">, a=}${"w".repeat(60)}`;
   const quoted = (text) => JSON.stringify(text).replace("\\n", "\\u{a}");
@@ -173,9 +246,9 @@ test("reasons, owners, labels, taints and prefixes are text, and fit a phone", a
   await expectCounts(0, 0, 1);
   const pattern = String.raw`"<img src=x>\u{a}\u202e/"*`;
   const views = {
-    [new URL(page.url()).hash.slice(2)]: () => row("Devices", String.raw`${markup}\u202e (owner <img src=y>\u202e)`),
-    "": () => row("Freezes", `${pattern} freeze="<img`),
-    [`lock/${encodeURIComponent(lock)}`]: () => page.getByText(`This lock has the taints of ${pattern}: freeze="<img`),
+    [new URL(page.url()).hash.slice(2)]: () => row("Devices", String.raw`<img src=y>\u202e · ${markup}\u202e`),
+    "": () => freezes(`${pattern} freeze="<img`),
+    [`lock/${encodeURIComponent(lock)}`]: () => page.locator(".notice", { hasText: `on ${pattern}` }),
   };
   await page.evaluate(AXE);
   for (const [colorScheme, viewport] of [["dark", PHONE], ["light", DESKTOP]]) {

@@ -149,6 +149,8 @@ test("a lock can be revoked, and a wait cancelled unless it belongs to a session
   await show("lock/busy");
   await page.getByRole("button", { name: "Revoke" }).click();
   await page.getByLabel("Reason").fill("maintenance");
+  await page.getByText(/for the rest of its lease, (9|10) min/).waitFor();
+  assert.deepEqual(await page.getByRole("dialog").getByRole("option").allTextContents(), ["Until its lease ends", "15 minutes", "1 hour"]);
   await page.getByLabel("Time to finish").selectOption("1 hour");
   await confirm("Revoke the lock", "Revoked. slow loses the lock in 1 h at the latest.");
   await row("Holders", "slow revoked").waitFor();
@@ -218,8 +220,8 @@ test("the overview names long waits with their blockers, full limits and failed 
   await row("Long waits", /^db\/orders\/migrate schema-bot@ops-2 .* order-api-1 2$/).waitFor();
   await expectRows("Full limits", ["builds-per-repo · storefront", "builds-per-repo · payments"]);
   await page.getByText("No problems. Server 1 leads.").waitFor();
-  await table("Items without a worker").waitFor();
-  assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Items without a worker", "Elections", "Servers"]);
+  await table("Stuck items").waitFor();
+  assert.deepEqual(await page.locator("main > section h2").allTextContents(), ["Long waits", "Full limits", "Failed items", "Stuck items", "Elections", "Servers"]);
   await row("Failed items", "mails 550 mailbox full mailer-1, exit status 3 2").getByRole("link").click();
   await expectRows("Items", ["to=ann", "to=omar"]);
 });
@@ -233,8 +235,8 @@ test("a user with narrow rights lands on what it may see, without an error", asy
   assert.deepEqual(await own.locator("main > section h2").allTextContents(), ["Long waits"]);
   assert.equal(await own.getByRole("alert").count(), 0);
   await table("Long waits", own).getByRole("link").click();
-  await own.getByRole("button", { name: "Cancel wait" }).first().click();
-  await closeAfter("user ci may not force", own);
+  await table("Queue", own).waitFor();
+  assert.equal(await own.getByRole("button", { name: "Cancel wait" }).count(), 0);
   assert.deepEqual(own.errors, []);
   await own.context().close();
 });

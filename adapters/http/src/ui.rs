@@ -45,6 +45,7 @@ const FILES: &[Asset] = files![
     "common/hooks.js"
     "common/html.js"
     "common/names.js"
+    "common/permissions.js"
     "common/tabs.js"
     "common/widgets.js"
     "events.js"
@@ -62,6 +63,7 @@ const FILES: &[Asset] = files![
     "history/past-events.js"
     "history/range-picker.js"
     "history/range.js"
+    "history/refusals.js"
     "history/requests.js"
     "history/statistics.js"
     "history/ticks.js"
@@ -97,23 +99,32 @@ const FILES: &[Asset] = files![
     "views/locks/describe.js"
     "views/locks/folders.js"
     "views/locks/list.js"
+    "views/overview/bookings.js"
     "views/overview/findings.js"
     "views/overview/freezes.js"
     "views/overview/overview.js"
     "views/pools/devices.js"
+    "views/pools/labels.js"
     "views/pools/pools.js"
     "views/queues/actions.js"
     "views/queues/item-link.js"
     "views/queues/item.js"
     "views/queues/items.js"
     "views/queues/queue.js"
+    "views/sharing/booking.js"
+    "views/sharing/taints.js"
     "waits.js"
     "work.js"
 ];
 
-/// `GET /`: redirects people to the dashboard.
-pub(crate) fn redirect_to_dashboard() -> Response {
-    let mut answer = response_with_headers([(LOCATION, "/ui")], Body::empty());
+/// `GET /`: redirects people to the dashboard. The address is relative, as are all of the page,
+/// because a proxy may serve it below a path.
+pub(crate) fn redirect_to_dashboard(head: &Parts) -> Response {
+    let location = match head.uri.path() {
+        "/" => "ui",
+        _ => "../ui",
+    };
+    let mut answer = response_with_headers([(LOCATION, location)], Body::empty());
     *answer.status_mut() = StatusCode::TEMPORARY_REDIRECT;
     answer
 }

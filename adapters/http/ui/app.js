@@ -5,6 +5,7 @@ import { Cluster } from "./cluster.js";
 import { isHidden, PAGE_MAX } from "./common/api.js";
 import { escapeInvisible, html } from "./common/html.js";
 import { lockTitle, setKnownLimits, viewRoute } from "./common/names.js";
+import { setCurrentUser } from "./common/permissions.js";
 import { Tabs } from "./common/tabs.js";
 import { Events } from "./events.js";
 import { time } from "./format.js";
@@ -19,7 +20,8 @@ import { ofGroup, otherOwner, severalGroups } from "./views/cluster/groups.js";
 import { Limit } from "./views/limits/limit.js";
 import { Locks } from "./views/locks/list.js";
 import { Overview } from "./views/overview/overview.js";
-import { HAS_LABELS, Pools } from "./views/pools/pools.js";
+import { HAS_LABELS } from "./views/pools/labels.js";
+import { Pools } from "./views/pools/pools.js";
 import { Queue } from "./views/queues/queue.js";
 import { Waits } from "./waits.js";
 import { Limits, Queues, useHasAny } from "./work.js";
@@ -63,7 +65,7 @@ function App() {
   return html`<header><${Mark} /><${Colours} /></header><${Login} why=${stranger.why} />`;
 }
 
-const Mark = () => html`<a class="mark" href=${viewRoute("overview")}><img src="/ui/mark.svg" alt="" width="26" height="26" />Tenure</a>`;
+const Mark = () => html`<a class="mark" href=${viewRoute("overview")}><img src="ui/mark.svg" alt="" width="26" height="26" />Tenure</a>`;
 
 function Frame() {
   const { view, name, params } = usePlace();
@@ -72,6 +74,7 @@ function Frame() {
   const groupList = useAsk("/v1/groups?stale=true", 5, false).body;
   const groups = severalGroups(groupList);
   const me = useMe();
+  setCurrentUser(me);
   const View = name ? DETAILS[view] : VIEWS[view];
   const limits = useAsk(`/v1/limits?limit=${PAGE_MAX}&stale=true`, 15, false).body?.limits ?? [];
   setKnownLimits(limits);

@@ -10,9 +10,16 @@ export const zone = new URLSearchParams(location.search).get("zone") ?? "default
 
 /// The address of a request. Each zone has its own addresses for locks, tickets, events,
 /// history, sessions, limits and queues.
-export function addressIn(path) {
+function addressIn(path) {
   if (zone === "default") return path;
   return path.replace(/^\/v1\/(?=locks|tickets|events|history|sessions|limits|queues)/, `/v1/zones/${encodeURIComponent(zone)}/`);
+}
+
+/// The URL of a request, relative to the page, which a proxy may serve below a path. Proxies and
+/// browsers rewrite paths, so the name of a lock or a queue moves into the query.
+function urlOf(path) {
+  const [, route, name, rest] = path.match(/^(\/v1\/(?:locks|queues))\/([^/:?]+)(.*)$/) ?? [];
+  return `.${addressIn(name ? `${route}/-${rest}${rest.includes("?") ? "&" : "?"}name=${name}` : path)}`;
 }
 
 /// The server answered with an error document (RFC 9457).
@@ -44,7 +51,7 @@ export const whenUnknown = (act) => (turnAway = act);
 export async function send(path, { headers, ...options }) {
   const key = apiKey;
   const proof = key && { authorization: `Bearer ${key}` };
-  const answer = await fetch(addressIn(path), { ...options, headers: { ...headers, ...proof } });
+  const answer = await fetch(urlOf(path), { ...options, headers: { ...headers, ...proof } });
   if (answer.ok) return answer;
   const problem = new Problem(answer.status, await answer.json());
   // This may be a late answer to a request with the previous key.
@@ -52,11 +59,9 @@ export async function send(path, { headers, ...options }) {
   throw problem;
 }
 
-/// Sends a request, and returns the document. With a `form` this is a change, by `method`. A request
-/// with a `key` is done only once, however often it is sent.
-export function ask(path, form, key, method = "POST") {
-  const headers = { accept: "application/json", ...(key && { "idempotency-key": key }) };
-  const options = { signal: AbortSignal.timeout(PATIENCE_MS), headers };
+/// Sends a request, and returns the document. With a `form` this is a change, by `method`.
+export function ask(path, form, headers = {}, method = "POST") {
+  const options = { signal: AbortSignal.timeout(PATIENCE_MS), headers: { accept: "application/json", ...headers } };
   if (form) Object.assign(options, { method, body: new URLSearchParams(form) });
   return fetchDocument(path, options);
 }
@@ -76,12 +81,7 @@ async function fetchDocument(path, options) {
 }
 
 /// The address of a lock, which may have any name, with an optional `verb`.
-export function addressOf(lock, verb) {
-  // A browser resolves `.` and `..` as parts of a path, even if they are escaped. In quotes they
-  // are names.
-  const name = /^\.\.?$/.test(lock) ? `"${lock}"` : lock;
-  return `/v1/locks/${encodeURIComponent(name)}${verb ? `:${verb}` : ""}`;
-}
+export const addressOf = (lock, verb) => `/v1/locks/${encodeURIComponent(lock)}${verb ? `:${verb}` : ""}`;
 
 /// A path with a query of those `params` that have a value.
 export function withParams(path, params) {

@@ -37,6 +37,15 @@ export function time(ms) {
   return `${day.join("-")} ${clock}`;
 }
 
+/// A minute as in a calendar: `today 17:00`, `Fri 13 Mar 09:30`. The end of a lease may be computed a little early.
+export function dayAndTime(ms) {
+  const date = new Date(ms + 1000);
+  const days = Math.round((new Date(date).setHours(0, 0, 0, 0) - new Date().setHours(0, 0, 0, 0)) / 86_400_000);
+  const year = Math.abs(days) > 180 ? "numeric" : undefined;
+  const day = ["yesterday", "today", "tomorrow"][days + 1] ?? date.toLocaleDateString("en-GB", { weekday: "short", day: "numeric", month: "short", year });
+  return `${day} ${date.toLocaleTimeString("en-GB", { timeStyle: "short" })}`;
+}
+
 /// The mode of a lock, for people.
 export function sharing({ mode, permits, capacity }) {
   return permits ? `${permits} of ${capacity} permits` : mode;

@@ -13,7 +13,7 @@ const BETWEEN = 0.4;
 
 /// The clients that wait or block others. A client that does both is a single party, so that there
 /// are chains. All others have one party for each claim, so that no line crosses the picture. A
-/// full limit is a party too, between the holders of its permits and the jobs that wait for it.
+/// full limit or a pool is a party too, between its holders and the jobs that wait for it.
 export function partiesOf(tickets) {
   const blockers = new Set(tickets.flatMap(({ blocked_by: by }) => by.map(idOf)));
   const parties = new Map();
@@ -25,20 +25,23 @@ export function partiesOf(tickets) {
     blocker.keeps.add(waiter);
     waiter.waits.push({ of: blocker, lock });
   };
-  for (const { ticket, holder, session, locks, limit, blocked_by: by, waiting_ms: ms } of tickets) {
-    // A client without a session is identified by its name. If two clients have the same name and
+  for (const { ticket, holder, user, session, locks, limit, pool, blocked_by: by, waiting_ms: ms } of tickets) {
+    // A client without a session is identified by its name and user. If two clients have the same and
     // one blocks the other, they are two parties.
-    const id = idOf({ holder, session });
+    const id = idOf({ holder, user, session });
     const isBoth = blockers.has(id) && !by.some((other) => idOf(other) === id);
     const waiter = party(isBoth ? id : `ticket ${ticket}`, holder);
     waiter.ms = Math.max(waiter.ms, ms);
-    const full = limit && party(`limit ${limit.name} ${limit.pairs}`, `limit ${limit.name}`);
+    const full = limit ? party(`limit ${limit.name} ${limit.pairs}`, `limit ${limit.name}`) : pool && party(`pool ${pool.title}`, `pool ${pool.title}`);
     if (full) {
-      Object.assign(full, { limit, ms: Math.max(full.ms, ms) });
+      Object.assign(full, { limit, pool, lock: locks[0], ms: Math.max(full.ms, ms) });
       block(waiter, full, locks[0]);
     }
-    for (const other of by) {
-      const blocker = party(idOf(other), other.holder);
+    // The holders of the last working devices are not the cause.
+    if (pool?.isMostlyTainted) continue;
+    // Earlier jobs of the same pool would close a cycle that is no deadlock.
+    for (const other of by.filter(({ fence }) => fence || !pool)) {
+      const blocker = Object.assign(party(idOf(other), other.holder), { user: other.user, owner: other.owner });
       if (other.fence) blocker.has.add(other.lock);
       if (!blocker.keeps.has(full)) block(full ?? waiter, blocker, other.lock);
     }
@@ -46,7 +49,9 @@ export function partiesOf(tickets) {
   return [...parties.values()];
 }
 
-const idOf = ({ session, holder }) => session ?? `name ${holder}`;
+export const isClient = ({ limit, pool }) => !limit && !pool;
+
+const idOf = ({ session, holder, user }) => session ?? `name ${user} ${holder}`;
 
 /// All clients that a client blocks, also indirectly.
 function behind(party, seen = new Set()) {
@@ -59,7 +64,7 @@ function behind(party, seen = new Set()) {
 }
 
 /// How many clients a party blocks, also indirectly.
-export const blockedCount = (party) => [...behind(party)].filter(({ limit }) => !limit).length;
+export const blockedCount = (party) => [...behind(party)].filter(isClient).length;
 
 /// Boxes with a `column` and a `row`, and the lines between them. There is no space for the
 /// `hidden` clients.

@@ -57,7 +57,7 @@ export const live = {
 /// Functions that repeat a request, and whether events are a reason to do so.
 const asking = new Map();
 const drawn = new Set();
-const wake = (byEvents) => asking.forEach((hears, again) => (hears || !byEvents) && again());
+export const wake = (byEvents) => asking.forEach((hears, again) => (hears || !byEvents) && again());
 const draw = () => drawn.forEach((again) => again());
 
 /// The latest time at which the shown data can have been true. It stops while the server does not

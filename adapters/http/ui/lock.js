@@ -1,17 +1,19 @@
 // One lock: its holders, its queue, its data and its history.
 
 import { addressOf } from "./ask.js";
+import { ActionButton } from "./common/dialog.js";
 import { useDialog } from "./common/hooks.js";
 import { html } from "./common/html.js";
-import { limitRoute, listPairs, lockTitle, pathOf, queueRoute, reservedText, viewRoute } from "./common/names.js";
-import { PrefixLink } from "./common/widgets.js";
+import { limitRoute, lockTitle, pathOf, queueRoute, reservedText, viewRoute } from "./common/names.js";
 import { about, count, sharing, time } from "./format.js";
 import { HistorySection } from "./history/views.js";
 import { now, useAsk, useLive } from "./live.js";
-import { Name, State, Table, Trouble } from "./parts.js";
-import { CancelButton, HolderActions } from "./views/locks/actions.js";
-import { timeLeft } from "./views/locks/describe.js";
+import { ClientName, Name, Table, Trouble } from "./parts.js";
+import { HolderActions, useCancelButtons } from "./views/locks/actions.js";
+import { describeEnd, LockState, timeLeft } from "./views/locks/describe.js";
 import { FolderTrail } from "./views/locks/folders.js";
+import { BookDialog, mayBook } from "./views/sharing/booking.js";
+import { RepairButton, taintsOf, TaintText, useTaintOrigins } from "./views/sharing/taints.js";
 
 export function Lock({ name: lock, params }) {
   useLive();
@@ -26,20 +28,28 @@ export function Lock({ name: lock, params }) {
     <div class="sections">
       <${Trouble} told=${told} />
       ${body && html`
-        <p class="verdict"><${State} kind=${body.state} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
-        ${body.tainted_prefix && html`<${InheritedTaints} ...${body.tainted_prefix} />`}
-        <${Holders} lock=${lock} holders=${body.holders} lost=${body.lost ?? []} answeredAt=${told.at} grown=${grown} openDialog=${openDialog} />
-        <${Line} body=${body} grown=${grown} openDialog=${openDialog} />
+        <div class="page-head">
+          <p class="verdict"><${LockState} lock=${body} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
+          <${RepairButton} lock=${body} openDialog=${openDialog} />
+          ${mayBook(body) && html`<${ActionButton} label="Book" kind="primary" dialog=${BookDialog} lock=${body.lock} openDialog=${openDialog} />`}
+        </div>
+        <${Taints} lock=${body} />
+        <${Holders} lock=${body.lock} holders=${body.holders} lost=${body.lost ?? []} answeredAt=${told.at} grown=${grown} openDialog=${openDialog} />
+        ${body.waiting > 0 && html`<${Line} body=${body} grown=${grown} openDialog=${openDialog} />`}
         <${Written} body=${body} />`}
     </div>
     ${limit ? html`<${CounterHistory} limit=${limit} />` : html`<${HistorySection} scope=${{ lock }} params=${params} hasTimeline />`}
     ${dialog}`;
 }
 
-/** @param {import("./common/api.js").TaintedPrefix} props */
-const InheritedTaints = ({ prefix, taints }) => html`<p class="notice">
-  This lock has the taints of <${PrefixLink} prefix=${prefix} />: <code>${listPairs(taints)}</code>. Only claims that tolerate them get it.
-</p>`;
+function Taints({ lock }) {
+  const taints = taintsOf(lock);
+  const origins = useTaintOrigins({ lock: lock.lock }, taints);
+  return taints.length > 0 && html`<div class="notice">
+    ${taints.map((taint) => html`<p><${TaintText} taint=${taint} origins=${origins} /></p>`)}
+    <p class="note">Only claims that tolerate these taints get this lock.</p>
+  </div>`;
+}
 
 /**
  * The history records the claims that a limit counts, but not the locks in which it counts them.
@@ -61,14 +71,14 @@ function Trail({ lock }) {
 
 function Holders({ lock, holders, lost, answeredAt, grown, openDialog }) {
   const columns = [
-    ["Holder", ({ holder, revoked_ms: revoked }) => html`<${Name} name=${holder} />${revoked !== undefined && html` <span class="warning">revoked</span>`}`, "main"],
+    ["Holder", ({ holder, revoked_ms: revoked }) => html`<${ClientName} name=${holder} text=${holder} />${revoked !== undefined && html` <span class="warning">revoked</span>`}`, "main"],
     holders.some(({ user }) => user) && ["User", ({ user }) => user],
-    holders.some(({ owner }) => owner) && ["Owner", ({ owner }) => owner],
+    holders.some(({ user, owner }) => owner && owner !== user) && ["Owner", ({ owner }) => owner],
     ["Mode", sharing],
     ["Fence", ({ fence }) => html`<code>${fence}</code>`, "num"],
     ["Since", ({ held_ms: held }) => time(answeredAt - held), "num"],
     ["Held for", ({ held_ms: held }) => about(held + grown), "num"],
-    ["Ends in", (holder) => timeLeft(holder, grown), "num"],
+    holders.some(({ owner }) => owner) ? ["Until", (holder) => describeEnd(holder, grown)] : ["Ends in", (holder) => timeLeft(holder, grown), "num"],
     holders.some(({ session }) => session) && ["Session", ({ session }) => session && html`<code title=${session}>…${session.slice(-8)}</code>`],
     ["", (holder) => html`<${HolderActions} lock=${lock} holder=${holder} openDialog=${openDialog} />`, "act"],
   ];
@@ -83,14 +93,14 @@ function Holders({ lock, holders, lost, answeredAt, grown, openDialog }) {
 }
 
 function Line({ body, grown, openDialog }) {
-  if (!body.waiting) return null;
+  const cancelButton = useCancelButtons(openDialog, pathOf(body.lock));
   const columns = [
     ["Position", ({ place }) => place, "fit"],
-    ["Client", ({ holder, tainted }) => html`<${Name} name=${holder} />${tainted && html` <span class="warning">held back by a taint</span>`}`, "main"],
+    ["Client", ({ holder, tainted }) => html`<${ClientName} name=${holder} text=${holder} />${tainted && html` <span class="warning">held back by a taint</span>`}`, "main"],
     ["Mode", sharing],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
     body.waiters.some(({ priority }) => priority) && ["Priority", ({ priority }) => priority, "num"],
-    ["", (waiter) => html`<${CancelButton} waiter=${waiter} openDialog=${openDialog} />`, "act"],
+    ["", (waiter) => cancelButton(body.lock, waiter), "act"],
   ];
   const waiters = body.waiters.map((waiter, before) => ({ ...waiter, place: before + 1 }));
   const hidden = body.waiting - waiters.length;
@@ -102,8 +112,8 @@ function Line({ body, grown, openDialog }) {
 }
 
 function Written({ body: { written, gate } }) {
-  if (!written && gate === undefined) return null;
-  const rows = [["Value", written?.value], ["Labels", written?.labels], ["Taints", written?.taints], ["Gate", gate]];
+  if (!written?.value && !written?.labels && gate === undefined) return null;
+  const rows = [["Value", written?.value], ["Labels", written?.labels], ["Gate", gate]];
   return html`<section>
     <h2>Data</h2>
     <dl class="written">${rows.filter(([, text]) => text).map(([title, text]) => html`<dt>${title}</dt><dd><code>${text}</code></dd>`)}</dl>

@@ -34,4 +34,4 @@ export function User({ name }) {
     ${hasKey() && html`<button class="out" onClick=${logOut}>Log out</button>`}`;
 }
 
-export const useMe = () => useAsk("/v1/me", 60, false).body;
+export const useMe = () => useAsk("/v1/me", 15, false).body;

@@ -1,7 +1,7 @@
 // Components that several views use. All text goes through `html`, which never reads it as markup.
 
 import { html } from "./common/html.js";
-import { lockTitle, SHORT_NAME, shortenPath, splitWords, viewRoute } from "./common/names.js";
+import { isBooking, lockTitle, SHORT_NAME, shortenPath, splitWords, viewRoute } from "./common/names.js";
 import { useEffect, useRef, useState } from "./vendor/preact.js";
 
 /// How long after the last key a search starts.
@@ -12,12 +12,22 @@ export const lockRoute = (lock) => viewRoute(`lock/${encodeURIComponent(lock)}`)
 /// A name that wraps at its separators if it is long.
 export const Name = ({ name }) => (name.length > SHORT_NAME ? splitWords(name).map((word) => html`${word}<wbr />`) : html`<span class="short-name">${name}</span>`);
 
-/// The name of a client in a list, with its whole name as the title. A note in parentheses after it stays.
-export function ClientName({ name }) {
-  const [, path = "", note] = name.match(/^(\S+)( \(.*\))?$/) ?? [];
-  const short = shortenPath(path);
-  return short === path ? html`<${Name} name=${name} />` : html`<span class="whole" title=${path}>${short}</span>${note}`;
+/// The name of a client, as a link if it is a web address. `text` is what is shown of it.
+export function ClientName({ name, text = shortenPath(name) }) {
+  const content = text === name ? html`<${Name} name=${name} />` : html`<span class="whole" title=${name}>${text}</span>`;
+  const isAddress = /^https?:\/\/\S+$/i.test(name) && URL.canParse(name);
+  return isAddress ? html`<a class="external" href=${name} target="_blank" rel="noreferrer">${content}</a>` : content;
 }
+
+/// A person with the reason of a booking, `ann · load test`, or a job: `nightly (user ci, owner run-7)`.
+export function Client({ holder, user, owner }) {
+  const name = html`<${ClientName} name=${holder} />`;
+  if (isBooking({ user, owner })) return html`<strong class="person">${owner}</strong>${holder !== owner && html` · ${name}`}`;
+  const accounts = [user && user !== holder && `user ${user}`, owner && `owner ${owner}`].filter(Boolean);
+  return html`${name}${accounts.length > 0 && html` <span class="soft accounts">(${accounts.join(", ")})</span>`}`;
+}
+
+export const LockName = ({ lock }) => html`<span class="name"><${Name} name=${lockTitle(lock)} /></span>`;
 
 export const LockLink = ({ lock }) => html`<a class="name" href=${lockRoute(lock)} title=${lock}><${Name} name=${lockTitle(lock)} /></a>`;
 

@@ -3,11 +3,11 @@
 import { useClaims } from "./common/claims.js";
 import { useWidth } from "./common/hooks.js";
 import { escapeInvisible, html } from "./common/html.js";
-import { describeValues, limitRoute, lockTitle, reservedText, shortenName, shortenPath, viewRoute } from "./common/names.js";
+import { clientTitle, describeValues, limitRoute, lockTitle, poolRoute, reservedText, shortenName, shortenPath, viewRoute } from "./common/names.js";
 import { LimitLink, WaitTarget } from "./common/widgets.js";
 import { about, count } from "./format.js";
-import { blockedCount, connectedGroups, layOut, partiesOf } from "./graph.js";
-import { ClientName, Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
+import { blockedCount, connectedGroups, isClient, layOut, partiesOf } from "./graph.js";
+import { Client, ClientName, Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
 import { Elections, findElections } from "./views/elections.js";
 
 const BOX = { minWidth: 204, height: 42 };
@@ -56,7 +56,7 @@ function Graph({ parties, grown }) {
       ${width > 0 && lines.map(line)}
       ${width > 0 && boxes.map((box) => html`<${Box} party=${box.parties[0]} ...${texts.get(box)} ...${frames.get(box)} />`)}
     </svg>
-    <figcaption class="soft">Clients on the left do not wait. A line leads from each waiting client to the client or the full limit that it waits for.
+    <figcaption class="soft">Clients on the left do not wait. A line leads from each waiting client to the client, pool or full limit that it waits for.
       ${hidden > 0 && ` ${count(hidden, "more is", "more are")} not drawn.`}</figcaption>
   </figure>`;
 }
@@ -112,9 +112,11 @@ function textsOf(parties, grown) {
   const [party, ...others] = parties;
   const { limit, waits: [wait] } = party;
   const kept = blockedCount(party);
-  const how = [wait && !limit && about(party.ms + grown), kept > 0 && `${kept} behind`].filter(Boolean).join(", ");
-  const name = others.length ? count(parties.length, "more", "more") : party.name;
+  const how = [wait && isClient(party) && about(party.ms + grown), kept > 0 && `${kept} behind`].filter(Boolean).join(", ");
+  const name = others.length ? count(parties.length, "more", "more") : clientTitle({ ...party, holder: party.name });
   if (limit) return { name, how, what: `${limit.used} of ${limit.max} in use: ${describeValues(limit.pairs)}`, href: limitRoute(limit.name) };
+  const { pool, lock } = party.pool ? party : (wait?.of ?? {});
+  if (pool) return { name, how, what: party.pool ? pool.state : `wants a device of the pool ${pool.title}`, href: pool.labels ? poolRoute(pool.labels) : lockRoute(lock) };
   const awaited = wait?.of.limit;
   if (awaited) return { name, how, what: `wants a permit of ${awaited.name}`, href: limitRoute(awaited.name) };
   const what = wait ? `wants ${describe(wait.lock)}` : `has ${[...party.has].map(describe).join(", ")}`;
@@ -128,7 +130,7 @@ function describe(lock) {
 
 function Box({ party, name, what, how, href, x, y, width }) {
   const room = width - 2 - 2 * EDGE;
-  return html`<a href=${href} class="box ${party.keeps.size ? "keeps" : ""} ${party.waits.length ? "waits" : ""} ${party.limit ? "limit" : ""}"
+  return html`<a href=${href} class="box ${party.keeps.size ? "keeps" : ""} ${party.waits.length ? "waits" : ""} ${isClient(party) ? "" : "limit"}"
       transform="translate(${x + 1} ${y + 1})">
     <title>${name} ${what}, ${how}</title>
     <rect width=${width - 2} height=${BOX.height - 2} rx="6" />
@@ -170,10 +172,10 @@ function linkTo(lock) {
 }
 
 function Most({ parties }) {
-  const rows = parties.filter(({ limit }) => !limit).map((party) => ({ ...party, kept: blockedCount(party) })).filter(({ kept }) => kept);
+  const rows = parties.filter(isClient).map((party) => ({ ...party, kept: blockedCount(party) })).filter(({ kept }) => kept);
   rows.sort((a, b) => b.kept - a.kept);
   const columns = [
-    ["Client", ({ name }) => html`<${ClientName} name=${name} />`, "main"],
+    ["Client", ({ name, user, owner }) => html`<${Client} holder=${name} user=${user} owner=${owner} />`, "main"],
     ["Holds", ({ has }) => html`<span class="names">${[...has].slice(0, 2).map(linkTo)}</span>`],
     ["Blocks", ({ kept }) => html`<strong>${kept}</strong>`, "num corner"],
   ];

@@ -27,7 +27,7 @@ fn every_file_of_the_dashboard_is_served() {
         let files = files("ui");
         assert!(files.len() > 15, "{files:?}");
         for file in files {
-            let got = world.get(&file).await;
+            let got = world.get(file.trim_end_matches("/index.html")).await;
             assert_eq!(got.status, 200, "{file} is not in the list of ui.rs");
             let kind = match file.rsplit('.').next() {
                 Some("js") => "text/javascript; charset=utf-8",
@@ -87,10 +87,10 @@ fn licences_go_where_the_programs_go() {
 fn a_browser_at_the_bare_address_sees_the_dashboard() {
     test(async {
         let world = World::real().await;
-        for address in ["/", "/ui/"] {
+        for (address, location) in [("/", "ui"), ("/ui/", "../ui"), ("/ui/index.html", "../ui")] {
             let got = world.get(address).await;
             assert_eq!(got.status, 307);
-            assert_eq!(got.header("location"), "/ui");
+            assert_eq!(got.header("location"), location);
         }
     });
 }

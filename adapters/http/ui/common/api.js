@@ -3,6 +3,7 @@
 import { now, useAsk, useLive } from "../live.js";
 
 /**
+ * @typedef {{ holder: string, user?: string, owner?: string }} Client
  * @typedef {{ mode: string, permits?: number, capacity?: number }} Mode
  * @typedef {Mode & {
  *   holder: string, user?: string, owner?: string, fence: number, held_ms: number, remaining_ms: number | null, revoked_ms?: number,
@@ -17,9 +18,10 @@ import { now, useAsk, useLive } from "../live.js";
  * @typedef {{ locks: Lock[], cursor?: string }} LockPage
  *
  * @typedef {{ name: string, pairs?: string, max: number, used: number }} FullLimit
+ * @typedef {{ labels?: string, title: string, state: string, isMostlyTainted: boolean }} Pool The page adds it to a claim for any of several locks.
  * @typedef {Waiter & {
- *   locks: string[], session?: string, limit?: FullLimit,
- *   blocked_by: { lock: string, holder: string, fence?: number }[],
+ *   locks: string[], user?: string, session?: string, limit?: FullLimit, count?: number, tainted_locks?: string[], pool?: Pool,
+ *   blocked_by: (Client & { lock: string, fence?: number })[],
  * }} Ticket
  * @typedef {{ tickets: Ticket[], cursor?: string }} TicketPage
  *
@@ -37,7 +39,7 @@ import { now, useAsk, useLive } from "../live.js";
  * }} Item
  * @typedef {{ items: Item[], cursor?: string }} ItemPage
  *
- * @typedef {{ user: string | null, rights: { locks: string, zone: string }[] }} Me
+ * @typedef {{ user: string | null, rights: { verb: string, locks: string, zone: string }[] }} Me
  * @typedef {{ message?: string, detail?: string, code?: string, outcome?: string, holders?: Holder[] }} Problem
  * @typedef {Record<string, string | undefined>} Params The query in the address of a view.
  * @typedef {<Body>(path: string) => Promise<Body>} Request Requests one document.

@@ -2,6 +2,7 @@
 // of elections.
 
 import { addressOf } from "../ask.js";
+import { addPools } from "../views/pools/labels.js";
 import { PAGE_MAX, useAnswer } from "./api.js";
 import { isIdleWorker, isWorkersLock } from "./names.js";
 
@@ -11,16 +12,16 @@ import { isIdleWorker, isWorkersLock } from "./names.js";
 const LOOKUPS_MAX = 24;
 
 /**
- * Whether each grant that blocks a claim is that of an elected leader, by its fence.
- * @type {Map<number, boolean>}
+ * The lock of each grant that blocks a claim, by its fence. It tells the holder's owner, and whether it is a leader.
+ * @type {Map<number, Lock>}
  */
-let isLeaderByFence = new Map();
+let blockingLocks = new Map();
 
 /**
- * Whether the lock's only holder has published a value, as an elected leader does.
+ * Whether the lock's only holder has published a value, as an elected leader does. With an owner, it is a booking with a note.
  * @param {Lock} lock
  */
-export const isElection = ({ holders, written }) => holders.length === 1 && Boolean(written?.value) && written?.fence === holders[0].fence;
+export const isElection = ({ holders, written }) => holders.length === 1 && !holders[0].owner && Boolean(written?.value) && written?.fence === holders[0].fence;
 
 /**
  * How many clients wait for a lock, unless they do so by design.
@@ -39,13 +40,17 @@ async function readClaims(path, request) {
   /** @type {TicketPage} */
   const { tickets, cursor } = await request(path);
   const claims = tickets.filter((ticket) => !isIdleWorker(ticket));
-  const candidates = claims.filter(({ locks, limit, tainted }) => locks.length === 1 && !limit && !tainted);
+  await addPools(claims.filter(({ count }) => count), request);
+  const candidates = claims.filter(({ locks, pool, limit, tainted }) => locks.length === 1 && !pool && !limit && !tainted);
   const locksByFence = new Map(candidates.flatMap(({ blocked_by: blockers }) => blockers.flatMap(({ fence, lock }) => (fence ? [[fence, lock]] : []))));
-  const known = new Map([...isLeaderByFence].filter(([fence]) => locksByFence.has(fence)));
+  const known = new Map([...blockingLocks].filter(([fence]) => locksByFence.has(fence)));
   const unknown = [...locksByFence].filter(([fence]) => !known.has(fence)).slice(0, LOOKUPS_MAX);
-  await Promise.all(unknown.map(async ([fence, lock]) => known.set(fence, isElection(await request(addressOf(lock))))));
-  isLeaderByFence = known;
-  const leaderLocks = new Set([...locksByFence].filter(([fence]) => known.get(fence)).map(([, lock]) => lock));
+  await Promise.all(unknown.map(async ([fence, lock]) => known.set(fence, await request(addressOf(lock)))));
+  blockingLocks = known;
+  for (const blocker of claims.flatMap(({ blocked_by: blockers }) => blockers)) {
+    blocker.owner = known.get(blocker.fence ?? 0)?.holders.find(({ fence }) => fence === blocker.fence)?.owner;
+  }
+  const leaderLocks = new Set([...known.values()].filter(isElection).map(({ lock }) => lock));
   /** @type {Set<Ticket>} */
   const standbys = new Set(candidates.filter(({ locks }) => leaderLocks.has(locks[0])));
   return { blocked: claims.filter((claim) => !standbys.has(claim)), standbys: [...standbys], idleWorkers: tickets.length - claims.length, hasMore: Boolean(cursor) };

@@ -1,14 +1,15 @@
-// The dialog of an operator's action. It checks the action by a dry run, asks for confirmation,
+// The dialog of an action. It checks the action by a dry run, asks for confirmation,
 // sends it once, and shows the result.
 
 import { ask, Silence } from "../ask.js";
+import { wake } from "../live.js";
 import { useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
 import { html } from "./html.js";
 
 /**
  * @typedef {import("./api.js").Problem} Problem
  * @typedef {Record<string, string>} Fields The values of the dialog's inputs.
- * @typedef {{ method?: string, path: string, form?: Record<string, unknown> }} Change
+ * @typedef {{ method?: string, path: string, form?: Record<string, unknown>, fence?: number }} Change With a `fence`, it affects only that grant.
  */
 
 /** @param {Problem} problem */
@@ -20,10 +21,10 @@ const isOutcomeUnknown = (problem) => problem instanceof Silence || problem.outc
  * @param {Change} change
  * @returns {Promise<Body>}
  */
-export function sendChange({ method, path, form = {} }) {
+export function sendChange({ method, path, form = {}, fence }) {
   // `randomUUID` exists only on pages with TLS.
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
-  const send = () => ask(path, form, key, method);
+  const send = () => ask(path, form, { "idempotency-key": key, ...(fence && { "if-match": `"${fence}"` }) }, method);
   return send().catch((problem) => (isOutcomeUnknown(problem) ? send() : Promise.reject(problem)));
 }
 
@@ -43,6 +44,17 @@ async function findObstacle({ method, path, form = {} }) {
 }
 
 /**
+ * A button that opens a dialog, which gets all other properties.
+ * @param {{ label: string, kind?: string, dialog: Function, openDialog: import("./hooks.js").OpenDialog }} props
+ */
+export const ActionButton = ({ label, kind, dialog, openDialog, ...props }) => html`<button class=${kind}
+  onClick=${() => openDialog((onClose) => html`<${dialog} ...${props} onClose=${onClose} />`)}>${label} …</button>`;
+
+/** @param {{ label: string }} props The others are attributes of the input. */
+export const RequiredInput = ({ label, ...attributes }) => html`<label class="field"><span>${label}</span>
+  <input required pattern=".*\\S.*" autocomplete="off" ...${attributes} /></label>`;
+
+/**
  * @param {object} props
  * @param {unknown} props.title
  * @param {unknown} props.effect What the action will do. It is shown after the dry run.
@@ -50,7 +62,7 @@ async function findObstacle({ method, path, form = {} }) {
  * @param {string} props.confirmLabel
  * @param {string} [props.dismissLabel]
  * @param {boolean} [props.isGrave] Whether the action cannot be undone.
- * @param {Change} props.dryRun
+ * @param {Change} [props.dryRun] Without one, a refusal leaves the inputs open for another try.
  * @param {(fields: Fields) => Promise<string>} props.perform Returns the text of the result.
  * @param {(reason: string, problem: Problem) => string} props.describeRefusal
  * @param {string} props.whereToCheck Where the user finds the outcome if no answer comes.
@@ -59,7 +71,7 @@ async function findObstacle({ method, path, form = {} }) {
 export function ActionDialog({ title, effect, children, confirmLabel, dismissLabel = "Cancel", isGrave, dryRun, perform, describeRefusal, whereToCheck, onClose }) {
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const isSending = useRef(false);
-  const [stage, setStage] = useState("checking");
+  const [stage, setStage] = useState(dryRun ? "checking" : "ready");
   const [result, setResult] = useState("");
   const [inputError, setInputError] = useState("");
   /** @param {Problem} problem */
@@ -68,7 +80,7 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
     : describeRefusal(problem.message ?? problem.detail ?? "", problem));
   useEffect(() => {
     dialog.current?.showModal();
-    findObstacle(dryRun).then((obstacle) => (obstacle ? showProblem(obstacle) : setStage("ready")));
+    if (dryRun) findObstacle(dryRun).then((obstacle) => (obstacle ? showProblem(obstacle) : setStage("ready")));
   }, []);
   useLayoutEffect(() => {
     // The control that had the focus is gone, or was disabled while the change was sent.
@@ -87,8 +99,11 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
       const problem = /** @type {Problem & { status?: number }} */ (error);
       // The user can correct an input without typing the others again.
       if (problem.status === 400) setInputError(problem.message ?? "");
-      else showProblem(problem);
+      else if (dryRun || isOutcomeUnknown(problem)) showProblem(problem);
+      else setInputError(describeRefusal(problem.message ?? "", problem));
     }
+    // Some changes, such as a renewal, have no event.
+    wake(true);
     isSending.current = false;
     setStage("ready");
   };

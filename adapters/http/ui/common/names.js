@@ -82,7 +82,7 @@ export const isIdleWorker = ({ locks }) => isWorkersLock(locks[0]);
  * A printed value without its type, and without quotes unless they show where it ends.
  * @param {string} value
  */
-const plainValue = (value) => (/^"[^\s"\\,=·]+"$/.test(value) ? value.slice(1, -1) : value.replace(/^(-?[\d.]+)[uif]\d+$/, "$1"));
+export const plainValue = (value) => (/^"[^\s"\\,=·]+"$/.test(value) ? value.slice(1, -1) : value.replace(/^(-?[\d.]+)[uif]\d+$/, "$1"));
 
 /** @param {[string, string]} pair */
 const plainPair = ([name, value]) => `${name}=${plainValue(value)}`;
@@ -142,6 +142,15 @@ function titleParts(lock) {
  */
 export const lockTitle = (lock) => titleParts(lock).filter(Boolean).join(" · ") || lock;
 
+/** @param {import("./api.js").Client} client A person books with the own name as the owner. */
+export const isBooking = ({ user, owner }) => Boolean(owner) && owner === (user ?? owner);
+
+/** @param {import("./api.js").Client} client */
+export const clientTitle = (client) => (isBooking(client) && client.owner !== client.holder ? `${client.owner} · ${client.holder}` : client.holder);
+
+/** @param {string} labels a selector */
+export const poolTitle = (labels) => labels.replace(new RegExp(QUOTED, "gs"), plainValue);
+
 /**
  * The parts of a name, each with the separators that follow it.
  * @param {string} name
@@ -200,6 +209,9 @@ export function viewRoute(view, params = {}) {
 
 /** @param {string} prefix */
 export const folderRoute = (prefix) => viewRoute("locks", { prefix });
+
+/** @param {string} labels */
+export const poolRoute = (labels) => viewRoute("pools", { labels });
 
 /** @param {string} name */
 export const limitRoute = (name) => viewRoute(`limit/${encodeURIComponent(name)}`);

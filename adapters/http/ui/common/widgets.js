@@ -1,9 +1,9 @@
 // Small components of the views of locks, limits and queues.
 
 import { number } from "../format.js";
-import { ClientName, LockLink } from "../parts.js";
+import { Client, ClientName, LockLink } from "../parts.js";
 import { html } from "./html.js";
-import { describeValues, folderRoute, limitRoute, prefixPattern, sharedPrefix } from "./names.js";
+import { describeValues, folderRoute, limitRoute, poolRoute, prefixPattern, sharedPrefix } from "./names.js";
 
 /** How many names a cell lists. */
 const NAMES_SHOWN = 3;
@@ -39,17 +39,16 @@ export const emphasized = (value, tone) => (value ? html`<strong class=${tone}>$
 
 /**
  * The first clients of a list, each once. The others leave out the folders and the user of the first.
- * @param {string[]} names
+ * @param {import("./api.js").Client[]} clients
  */
-export function firstNames(names) {
-  const distinct = [...new Set(names)];
-  const shown = distinct.slice(0, NAMES_SHOWN);
-  const prefix = sharedPrefix(shown);
+export function firstNames(clients, max = NAMES_SHOWN) {
+  const distinct = [...new Map(clients.map((client) => [JSON.stringify([client.holder, client.user]), client])).values()];
+  const shown = distinct.slice(0, max);
+  const prefix = sharedPrefix(shown.map(({ holder }) => holder));
   const others = distinct.length - shown.length;
-  const note = shown[0]?.match(/ \(user .*\)$/)?.[0] ?? "";
-  const list = shown.map((name, index) => (index && prefix
-    ? html`, <span title=${name}>…/${name.slice(prefix.length).replace(note, "")}</span>`
-    : html`${index > 0 && ", "}<${ClientName} name=${name} />`));
+  const list = shown.map((client, index) => (index && prefix && client.user === shown[0].user
+    ? html`, <${ClientName} name=${client.holder} text="…/${client.holder.slice(prefix.length)}" />`
+    : html`${index > 0 && ", "}<${Client} ...${client} />`));
   return html`${list}${others > 0 && ` and ${others} more`}`;
 }
 
@@ -69,10 +68,11 @@ export function LimitLink({ name, pairs }) {
 export const PrefixLink = ({ prefix }) => html`<a class="name" href=${folderRoute(prefix)}>${prefixPattern(prefix)}</a>`;
 
 /**
- * What a claim waits for: a full limit, or locks.
+ * What a claim waits for: a full limit, a pool, or locks.
  * @param {{ ticket: import("./api.js").Ticket }} props
  */
-export function WaitTarget({ ticket: { limit, locks } }) {
+export function WaitTarget({ ticket: { limit, pool, locks } }) {
+  if (pool?.labels) return html`<span class="soft">pool </span><a class="name" href=${poolRoute(pool.labels)}>${pool.title}</a>`;
   if (limit) return html`<span class="soft">limit </span><${LimitLink} ...${limit} />`;
   return html`<${LockLink} lock=${locks[0]} />${locks.length > 1 && ` and ${locks.length - 1} more`}`;
 }

@@ -2,7 +2,7 @@
 
 import { html } from "../common/html.js";
 import { span } from "../format.js";
-import { LockLink, Name, State } from "../parts.js";
+import { ClientName, LockLink, Name, State } from "../parts.js";
 import { ItemLink } from "../views/queues/item-link.js";
 import { describeEnd, describeMode, describeOutcome, durationOf, markOf } from "./claims.js";
 import { paramsOfPeriod, setParams } from "./range.js";
@@ -13,12 +13,18 @@ import { formatDateTime, SECOND } from "./times.js";
 /** The room on each side of a claim to which the timeline zooms, as a part of its length. */
 const MARGIN_FRACTION = 0.25;
 
+/** @param {Claim} claim */
+export function titlesOf({ isWait, closure }) {
+  if (closure) return { noun: "closure", start: "Closed", length: "Closed for" };
+  return isWait ? { noun: "wait", start: "Asked", length: "Waited" } : { noun: "grant", start: "Granted", length: "Held for" };
+}
+
 /**
  * How a claim ended, by whom and why, with the sign of its state.
  * @param {{ claim: Claim }} props
  */
 export function Outcome({ claim }) {
-  const kind = markOf(claim) ? "lost" : claim.ended ? "free" : claim.isWait ? "kept" : "held";
+  const kind = markOf(claim) ? "lost" : claim.ended ? "free" : claim.isWait || claim.closure ? "kept" : "held";
   return html`<span class="outcome"><${State} kind=${kind}>${describeOutcome(claim)}<//>${describeEnd(claim).slice(describeOutcome(claim).length)}</span>`;
 }
 
@@ -30,9 +36,9 @@ function Facts({ claim, now }) {
     ["Item", item && html`<${ItemLink} lock=${lock} item=${item} />${attempt && `, attempt ${attempt}`}`],
     ["User", user],
     ["Mode", claim.mode !== "exclusive" && describeMode(claim)],
-    [isWait ? "Asked" : "Granted", formatDateTime(from)],
+    [titlesOf(claim).start, claim.began && formatDateTime(from)],
     ["Ended", ended && formatDateTime(to)],
-    ["Held for", !isWait && span(durationOf(claim, now))],
+    [titlesOf(claim).length, !isWait && claim.began && span(durationOf(claim, now))],
     ["Waited", isWait ? span(durationOf(claim, now)) : waited && span(waited)],
     ["Outcome", html`<span class=${markOf(claim) ? "danger" : ""}>${describeOutcome(claim)}</span>`],
     ["By", by],
@@ -58,8 +64,8 @@ export function ClaimPanel({ claim, now, onClose }) {
     const margin = Math.max(SECOND, Math.round(length * MARGIN_FRACTION));
     setParams(paramsOfPeriod({ from: claim.from - margin, to: Math.min(now, claim.from + length + margin) }, now));
   };
-  return html`<section class="claim-panel" aria-label=${claim.isWait ? "Details of the wait" : "Details of the grant"}>
-    <h3><${Name} name=${claim.holder} /></h3>
+  return html`<section class="claim-panel" aria-label="Details of the ${titlesOf(claim).noun}">
+    <h3><${ClientName} name=${claim.holder} text=${claim.holder} /></h3>
     <p><button onClick=${zoom}>Zoom to it</button> <button onClick=${onClose}>Close</button></p>
     <${Facts} claim=${claim} now=${now} />
   </section>`;

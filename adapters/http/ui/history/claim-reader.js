@@ -1,15 +1,17 @@
-// Reads the grants and the waits of a period. In a large zone it prefers those that tell what happened.
+// Reads the grants, waits and closures of a period. In a large zone it prefers those that tell what happened.
 
-import { claimOf } from "./claims.js";
+import { claimOf, claimOfClosure, joinWaits } from "./claims.js";
 import { readList, useHistoryReader } from "./requests.js";
 
 /** @import { Request } from "../common/api.js" */
-/** @import { Claim, ClaimBody } from "./claims.js" */
+/** @import { Claim, ClaimBody, ClosureBody } from "./claims.js" */
 /** @import { Answer, Query, Result, Scope } from "./requests.js" */
 /**
  * @typedef {object} Claims
  * @property {Claim[]} grants
  * @property {Claim[]} waits
+ * @property {Claim[]} closures
+ * @property {boolean} lacksClosures whether there are more than were read
  * @property {boolean} lacksUnchanged whether grants that span the whole period may be left out
  * @property {number} [grantsUntil] the start of the last grant that was read, if more follow
  * @property {number} [waitsUntil] the same for waits
@@ -19,6 +21,7 @@ import { readList, useHistoryReader } from "./requests.js";
 const GRANTS_MAX = 1000;
 const CHANGED_GRANTS_MAX = 2000;
 const WAITS_MAX = 1000;
+const CLOSURES_MAX = 1000;
 /** How many locks with waits are then asked for their holders, and for how many each. */
 const CONTENDED_LOCKS_MAX = 8;
 const HOLDERS_MAX = 100;
@@ -48,6 +51,9 @@ async function readClaims(request, params) {
   };
   const first = await read("grants", GRANTS_MAX);
   const waits = await read("waits", WAITS_MAX);
+  const closed = await readList(request, "/v1/history/closures", params, { name: "closures", max: CLOSURES_MAX })
+    // During an upgrade, a server that lacks this route may answer.
+    .catch((problem) => (problem.status === 404 ? { closures: [], hasMore: true } : Promise.reject(problem)));
   const lists = [first];
   const start = Date.parse(answers[0].period.from ?? answers[0].now);
   // Grants are listed by fence, so those from before the period come first.
@@ -56,12 +62,14 @@ async function readClaims(request, params) {
   const grantsUntil = lists.at(-1)?.until;
   if (lacksUnchanged && params.lock === undefined) {
     for (const lock of mostContended(waits.claims, start)) {
-      lists.push(await read("grants", HOLDERS_MAX, { lock, prefix: undefined, limit_name: undefined, reserved: true }));
+      lists.push(await read("grants", HOLDERS_MAX, { lock, prefix: undefined, labels: undefined, limit_name: undefined, reserved: true }));
     }
   }
   const grants = [...new Map(lists.flatMap(({ claims }) => claims).map((claim) => [claim.key, claim])).values()];
   const answer = answers.find(({ complete }) => !complete) ?? answers[0];
-  return { ...answer, grants, waits: waits.claims, lacksUnchanged, grantsUntil, waitsUntil: waits.until };
+  const selected = params.lock && ((grants[0] ?? waits.claims[0])?.lock ?? params.lock);
+  const closures = /** @type {ClosureBody[]} */ (closed.closures).map((closure) => claimOfClosure(closure, selected));
+  return { ...answer, grants, waits: joinWaits(waits.claims, Boolean(params.labels)), closures, lacksClosures: Boolean(closed.hasMore), lacksUnchanged, grantsUntil, waitsUntil: waits.until };
 }
 
 /**

@@ -1,6 +1,6 @@
-// Grants and waits as the server reports them, and their outcomes in words.
+// Grants, waits and closures as the server reports them, and their outcomes in words.
 
-import { lockTitle } from "../common/names.js";
+import { describePairs, lockTitle, quote, shortenPath } from "../common/names.js";
 import { sharing, span } from "../format.js";
 
 /**
@@ -12,6 +12,7 @@ import { sharing, span } from "../format.js";
  * @property {number} [permits]
  * @property {number} [capacity]
  * @property {string} [user]
+ * @property {string} [owner]
  * @property {number} [fence]
  * @property {string} [ticket]
  * @property {string} began
@@ -24,8 +25,12 @@ import { sharing, span } from "../format.js";
  * @property {number} [attempt]
  */
 /**
- * A grant or a wait with its period. `to` is infinite until it ends.
- * @typedef {ClaimBody & { key: string, isWait: boolean, from: number, to: number }} Claim
+ * A time in which a lock, or all locks with a prefix, could not be taken.
+ * @typedef {{ kind: string, lock?: string, prefix?: string, taints?: string, user?: string, holder?: string, began?: string, ended?: string }} ClosureBody
+ */
+/**
+ * A grant, a wait or a closure with its period. `to` is infinite until it ends. `locksTitle` names the locks of a wait for several.
+ * @typedef {ClaimBody & { key: string, isWait: boolean, from: number, to: number, closure?: ClosureBody, locksTitle?: string }} Claim
  */
 /** @typedef {"clock" | "cross"} Mark the sign of a bad end: the time ran out, or another party ended it */
 
@@ -36,13 +41,14 @@ const OUTCOMES = {
   cancelled: { text: "cancelled", mark: "cross" },
   abandoned: { text: "abandoned by its client", mark: "cross" },
   refused: { text: "refused", mark: "cross" },
-  skipped: { text: "no longer needed" },
+  skipped: { text: "skipped" },
   unknown: { text: "outcome not recorded" },
   released: { text: "released" },
   transferred: { text: "transferred" },
   adopted: { text: "adopted" },
   replaced: { text: "replaced by a new grant" },
   expired: { text: "expired", mark: "clock" },
+  used: { text: "permit used" },
   revoked: { text: "revoked", mark: "cross" },
   forced: { text: "force-unlocked", mark: "cross" },
   killed: { text: "session ended", mark: "cross" },
@@ -61,6 +67,33 @@ export function claimOf(body) {
 }
 
 /**
+ * The cause of a closure stands in the place of a holder.
+ * @param {ClosureBody} closure
+ * @param {string} [selected] the only lock that is shown, to which the closure of a prefix then belongs
+ * @returns {Claim}
+ */
+export function claimOfClosure(closure, selected) {
+  const { kind, prefix = "", taints, holder, user, began = "", ended } = closure;
+  const lock = selected ?? closure.lock ?? `{_prefix=${quote(prefix)}}`;
+  const cause = describePairs(taints) || `${kind === "rate" ? "used permit" : kind.replace("_", " ")} of ${shortenPath(holder ?? "a client")}`;
+  const claim = claimOf({ lock, holder: cause, mode: "exclusive", user, began, ended });
+  return { ...claim, closure, key: JSON.stringify({ ...closure, ended: undefined }), isWait: false, from: claim.from || 0 };
+}
+
+/**
+ * One wait for each ticket. The server lists it for each of its locks.
+ * @param {Claim[]} waits
+ * @param {boolean} isPool
+ * @returns {Claim[]}
+ */
+export const joinWaits = (waits, isPool) => [...Map.groupBy(waits, ({ ticket }) => ticket).values()].map((rows) => {
+  const [first, ...others] = new Set(rows.map(({ lock }) => lock).sort());
+  const latest = rows.toSorted((one, other) => other.to - one.to);
+  const locksTitle = isPool ? "waiting jobs" : others.length ? `${lockTitle(first)} and ${others.length} more` : undefined;
+  return { ...(latest.find(({ outcome, reason }) => outcome !== "skipped" || reason) ?? latest[0]), locksTitle };
+});
+
+/**
  * A reason without the words that only repeat the outcome of an attempt.
  * @param {string} [reason]
  */
@@ -76,7 +109,10 @@ export const outcomeText = (outcome) => OUTCOMES[outcome]?.text ?? outcome;
  * How a claim ended, without who ended it and why.
  * @param {Claim} claim
  */
-export const describeOutcome = ({ outcome, isWait }) => (outcome ? outcomeText(outcome) : isWait ? "still waiting" : "still held");
+export function describeOutcome({ outcome, isWait, closure }) {
+  if (closure) return closure.ended ? "ended" : "still in force";
+  return outcome ? outcomeText(outcome) : isWait ? "still waiting" : "still held";
+}
 
 /**
  * How a claim ended, by whom and why.
@@ -99,5 +135,6 @@ export const durationOf = ({ from, to }, now) => (to === Infinity ? now : to) - 
  * @param {number} now
  */
 export function describeClaim(claim, now) {
+  if (claim.closure) return `${lockTitle(claim.lock)} closed by ${claim.holder}, ${describeOutcome(claim)}`;
   return `${claim.holder} ${claim.isWait ? "waited for" : "held"} ${lockTitle(claim.lock)} for ${span(durationOf(claim, now))}, ${describeEnd(claim)}`;
 }

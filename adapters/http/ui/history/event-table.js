@@ -97,13 +97,13 @@ export function EventTable({ label, events, hasLock = true, hasItem = true }) {
 const Time = ({ date }) => html`<time datetime=${date.toISOString()} title=${formatExactly(date.getTime())}>${formatDateTime(date.getTime())}</time>`;
 
 /** @param {LockEvent} event */
-function detailsOf({ lock = "", mode, permits, capacity, fence, by, reason, item, attempt, detail, waited_ms: waited, held_ms: held }) {
+function detailsOf({ event, lock = "", mode, permits, capacity, fence, by, reason, item, attempt, detail, waited_ms: waited, held_ms: held }) {
   return [
     item !== undefined && html`item <${ItemLink} lock=${lock} item=${item} />`,
     attempt && `attempt ${attempt}`,
     detail,
     reason ? [by, plainReason(reason)].filter(Boolean).join(": ") : by && `by ${by}`,
-    mode !== "exclusive" && sharing({ mode, permits, capacity }),
+    mode !== "exclusive" && event !== "written" && sharing({ mode, permits, capacity }),
     waited && `waited ${span(waited)}`,
     held !== undefined && `held ${span(held)}`,
     fence && `fence ${fence}`,

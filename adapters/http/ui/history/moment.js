@@ -2,9 +2,9 @@
 
 import { html } from "../common/html.js";
 import { number, span } from "../format.js";
-import { ClientName, LockLink, Name, Table, Trouble } from "../parts.js";
+import { ClientName, LockLink, Table, Trouble } from "../parts.js";
 import { useLayoutEffect, useState } from "../vendor/preact.js";
-import { Outcome } from "./claim-details.js";
+import { Outcome, titlesOf } from "./claim-details.js";
 import { usePastClaims } from "./claim-reader.js";
 import { claimOf, describeMode, durationOf, markOf } from "./claims.js";
 import { IncompleteNote } from "./coverage.js";
@@ -41,7 +41,7 @@ export function useMoment(scope, at) {
   const body = query && !result.isOld ? result.body : undefined;
   const period = body && { from: Date.parse(body.period.from ?? body.now), to: Date.parse(body.period.to ?? body.period.from ?? body.now) };
   useLayoutEffect(() => {
-    if (body && period) setLive(!body.period.to || period.to >= Date.parse(body.now) || [...body.grants, ...body.waits].some(({ ended }) => !ended));
+    if (body && period) setLive(!body.period.to || period.to >= Date.parse(body.now) || [...body.grants, ...body.waits, ...body.closures].some(({ ended }) => !ended));
   }, [body]);
   return { body, period, problem: result.isOld ? undefined : result.problem, isOld: result.isOld };
 }
@@ -98,9 +98,9 @@ function rangeThatShows({ from, to }, range, now) {
 
 /** @param {{ scope: Scope, claims: Claims & Answer, period: Period }} props */
 function ClaimsAtTime({ scope, claims, period }) {
-  const { grants, waits, complete } = claims;
-  const isPartial = claims.lacksUnchanged || claims.grantsUntil !== undefined || claims.waitsUntil !== undefined;
-  const isFree = !grants.length && complete && !isPartial;
+  const { grants, waits, closures, complete } = claims;
+  const isPartial = claims.lacksUnchanged || claims.lacksClosures || claims.grantsUntil !== undefined || claims.waitsUntil !== undefined;
+  const isFree = !grants.length && !closures.length && complete && !isPartial;
   const contended = new Set(waits.map(({ lock }) => lock));
   const weight = (/** @type {Claim} */ claim) => (markOf(claim) ? 4 : 0) + (contended.has(claim.lock) ? 2 : 0) + (claim.ended ? 1 : 0);
   const sorted = (/** @type {Claim[]} */ list) => (scope.lock === undefined ? list.toSorted((one, other) => weight(other) - weight(one)) : list);
@@ -111,6 +111,7 @@ function ClaimsAtTime({ scope, claims, period }) {
       ${isFree && html`<p>No ${scope.holder || scope.user ? "matching client" : "client"} held ${locks} at this time.</p>`}
       ${isPartial && html`<p class="notice">There are more than this page reads. Narrow the search, or run <code>tenure history --at</code>.</p>`}
     </div>
+    <${ClaimTable} label="Closed at this time" title="Closed by" scope=${scope} claims=${closures} />
     <${ClaimTable} label="Holders at this time" title="Holder" scope=${scope} claims=${sorted(grants)} />
     ${isFree && html`<${Neighbours} scope=${scope} period=${period} />`}
     <${ClaimTable} label="Waiters at this time" title="Waiter" scope=${scope} claims=${sorted(waits)} />`;
@@ -148,12 +149,12 @@ function ClaimTable({ label, title, scope, claims }) {
   const rows = claims.slice(0, rowsMax);
   /** @type {Column<Claim>[]} */
   const columns = [
-    [title, ({ holder }) => html`<${scope.lock === undefined || isWait ? ClientName : Name} name=${holder} />`, "main"],
+    [title, ({ holder }) => html`<${ClientName} name=${holder} text=${scope.lock === undefined || isWait ? undefined : holder} />`, "main"],
     scope.lock === undefined && ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "bare"],
     rows.some(({ user }) => user) && ["User", ({ user }) => user, isWait ? "fit minor" : "fit"],
     rows.some(({ permits, mode }) => permits || (mode !== "exclusive" && !scope.limit_name)) && ["Mode", describeMode, "fit"],
-    [isWait ? "Asked" : "Granted", ({ from }) => formatDateTime(from), "fit"],
-    [isWait ? "Waited" : "Held for", (claim) => span(durationOf(claim, serverNow())), "fit"],
+    [titlesOf(claims[0]).start, ({ began, from }) => began && formatDateTime(from), "fit"],
+    [titlesOf(claims[0]).length, (claim) => claim.began && span(durationOf(claim, serverNow())), "fit"],
     ["Outcome", (claim) => html`<${Outcome} claim=${claim} />`, rows.some(({ by, reason }) => by || reason) ? "bare" : "bare corner"],
   ];
   const hidden = claims.length - rows.length;

@@ -7,7 +7,7 @@ import { answerOf, FORBIDDEN_MS, live, now, useLive } from "../live.js";
 import { useEffect, useState } from "../vendor/preact.js";
 
 /** @import { Problem, Request } from "../common/api.js" */
-/** @typedef {{ lock?: string, prefix?: string, limit_name?: string, queue?: string, item?: string, holder?: string, user?: string }} Scope */
+/** @typedef {{ lock?: string, prefix?: string, labels?: string, limit_name?: string, queue?: string, item?: string, holder?: string, user?: string }} Scope */
 /** @typedef {Record<string, string | number | boolean | undefined>} Query */
 /** @typedef {{ name: string, max: number }} List a list to collect from several pages, and its greatest length */
 /** @typedef {{ from: string, to: string }} TimeSpan */

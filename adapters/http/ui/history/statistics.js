@@ -7,6 +7,7 @@ import { LockLink, Table, Trouble } from "../parts.js";
 import { useMemo } from "../vendor/preact.js";
 import { Chart } from "./chart.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
+import { isSkip } from "./refusals.js";
 import { useHistory } from "./requests.js";
 import { roundStep } from "./ticks.js";
 import { formatDateTime } from "./times.js";
@@ -17,6 +18,7 @@ import { formatDateTime } from "./times.js";
 /** @import { Answer, Result, Scope } from "./requests.js" */
 /** @typedef {{ median: number, p99: number, max: number }} Distribution */
 /** @typedef {{ lock: string, waits: number, waited_ms: number }} WaitedLock */
+/** @typedef {{ total_ms: number, longest_ms: number }} Overlap the intervals that overlap the range, also those that still last */
 /**
  * @typedef {{
  *   time: string, grants: number, failed_waits: number, wait_median_ms?: number, longest_wait_ms?: number, waiting: number,
@@ -43,8 +45,13 @@ import { formatDateTime } from "./times.js";
  * @property {number} forced
  * @property {WaitedLock[]} most_waited
  * @property {Step[]} series
+ * @property {{ held: Overlap, waited: Overlap, closed: Overlap, partial?: boolean }} [overlap]
+ * @property {number} [locks] how many a lock or a pool has
+ * @property {number} [refused]
+ * @property {import("./refusals.js").Refusal[]} [refusals]
  */
 
+const NO_OVERLAP = { total_ms: 0, longest_ms: 0 };
 const STEPS_MAX = 72;
 const DEFAULT_STEPS = 60;
 /** Statistics read the whole range. */
@@ -76,9 +83,9 @@ export function StatisticsNote({ result, range, hasTimeline }) {
   return !hasTimeline && html`<${IncompleteNote} answer=${body} from=${range.from}>The figures may be too low.<//>`;
 }
 
-/** @param {{ statistics: Statistics }} props */
-export function StatisticsFigures({ statistics }) {
-  const figures = statistics.items ? figuresOfItems(statistics.items, statistics.hold_ms) : figuresOfLocks(statistics);
+/** @param {{ statistics: Statistics, oldestItemMs?: number }} props */
+export function StatisticsFigures({ statistics, oldestItemMs = 0 }) {
+  const figures = statistics.items ? figuresOfItems(statistics.items, oldestItemMs, statistics.hold_ms) : figuresOfLocks(statistics);
   return html`<section aria-label="Statistics"><${Figures} figures=${figures} /></section>`;
 }
 
@@ -89,39 +96,46 @@ export function StatisticsFigures({ statistics }) {
 const brief = (ms) => (parseInt(span(ms)) < 10 ? span(ms) : about(ms));
 
 /** @type {(title: string, times?: Distribution) => Figure} */
-const longest = (title, times) => (times ? [title, brief(times.max), `median ${brief(times.median)}`] : [title, "–"]);
+const longest = (title, times) => (times ? [title, brief(times.max), `median ${about(times.median)}`] : [title, "–"]);
 
 /** @type {(title: string, value: number, detail?: string | false) => Figure} */
 const failures = (title, value, detail) => [title, number(value), detail, { tone: value > 0 && "danger" }];
 
 /**
  * @param {Statistics} statistics
- * @returns {Figure[]}
+ * @returns {(Figure | false)[]}
  */
 function figuresOfLocks(statistics) {
-  const { grants, waited, wait_ms: wait, hold_ms: hold, expired, forced, series } = statistics;
+  const { grants, waited, wait_ms: wait, hold_ms: hold, expired, forced } = statistics;
+  // During an upgrade, a server that lacks these may answer.
+  const { overlap = { held: NO_OVERLAP, waited: NO_OVERLAP, closed: NO_OVERLAP }, locks = 0, refused, refusals = [] } = statistics;
   const { failed_wait_ms: failedWait, failed_waits: failed, timed_out: timedOut, unknown_waits: unknown } = statistics;
-  const longestWait = Math.max(wait?.max ?? 0, failedWait?.max ?? 0);
+  const longestWait = Math.max(wait?.max ?? 0, failedWait?.max ?? 0, overlap.waited.longest_ms);
+  const longestHold = Math.max(hold?.max ?? 0, overlap.held.longest_ms);
+  const waitEnd = longestWait === wait?.max ? "until its grant" : longestWait === failedWait?.max ? "without a grant" : "ends later";
+  const skipped = refusals.filter(isSkip).reduce((sum, { count }) => sum + count, 0);
+  const capacityMs = locks * (Date.parse(statistics.to) - Date.parse(statistics.from));
+  const share = (/** @type {Overlap} */ { total_ms: ms }) => `${overlap.partial ? "≥ " : ""}${Math.round((100 * ms) / capacityMs)}%`;
   const causes = [timedOut && `${number(timedOut)} timed out`, unknown && `${number(unknown)} not recorded`];
   return [
+    capacityMs > 0 && ["Utilisation", share(overlap.held), overlap.closed.total_ms > 0 && `${share(overlap.closed)} closed`],
     ["Grants", number(grants), `${number(waited)} after a wait`],
     failures("Failed waits", failed, causes.filter(Boolean).join(", ")),
-    longestWait
-      ? ["Longest wait", brief(longestWait), longestWait === wait?.max ? "until its grant" : "without a grant"]
-      : ["Longest wait", "–", series.some(({ waiting }) => waiting) && "none has ended"],
-    longest("Longest hold", hold),
+    longestWait ? ["Longest wait", brief(longestWait), waitEnd] : ["Longest wait", "–"],
+    ["Longest hold", longestHold ? brief(longestHold) : "–", hold && `median ${about(hold.median)}`],
     failures("Expired", expired),
     failures("Forced", forced),
+    refused !== undefined && failures("Refused", refused - skipped, skipped > 0 && `${number(skipped)} skipped`),
   ];
 }
 
-/** @type {(items: ItemCounts, attempts?: Distribution) => Figure[]} */
-const figuresOfItems = (items, attempts) => [
+/** @type {(items: ItemCounts, oldestMs: number, attempts?: Distribution) => Figure[]} */
+const figuresOfItems = (items, oldestMs, attempts) => [
   ["Pushed", number(items.pushed), items.dropped > 0 && `${number(items.dropped)} dropped`],
   ["Done", number(items.done)],
   failures("Failed attempts", items.failed_attempts),
   failures("Failed items", items.failed, items.failed > 0 && "out of attempts"),
-  longest("Longest wait", items.wait_ms),
+  oldestMs > (items.wait_ms?.max ?? 0) ? ["Longest wait", brief(oldestMs), "age of the oldest item"] : longest("Longest wait", items.wait_ms),
   longest("Longest attempt", attempts),
 ];
 

@@ -1,7 +1,7 @@
 // The lanes of a row of the timeline. Each bar is a button that opens its details.
 
 import { html } from "../common/html.js";
-import { sharedPrefix, shortenName } from "../common/names.js";
+import { clientTitle, isBooking, sharedPrefix, shortenName } from "../common/names.js";
 import { about, count } from "../format.js";
 import { describeClaim, describeMode, durationOf, markOf } from "./claims.js";
 import { coveredPeriods, overlaps } from "./timeline-rows.js";
@@ -26,12 +26,13 @@ const LETTERS_MIN = 4;
 const WAIT_ENDS_PX = 14;
 
 /** @param {{ row: Row, scale: Scale, controls: BarControls }} props */
-export function RowLanes({ row: { holds, waits }, scale, controls }) {
-  const prefix = sharedPrefix([...holds.lanes, ...waits.lanes].flat().map(({ holder }) => holder));
+export function RowLanes({ row: { holds, waits, freezes }, scale, controls }) {
+  const prefix = sharedPrefix([...holds.lanes, ...waits.lanes].flat().filter(({ closure }) => !closure).map(({ holder }) => holder));
   const barsOf = (/** @type {Claim[]} */ lane) => lane.filter((claim) => overlaps(claim, scale)).map((claim) => html`
     <${Bar} key=${claim.key} claim=${claim} prefix=${prefix} scale=${scale} controls=${controls} />`);
   return html`
-    ${(holds.lanes.length ? holds.lanes : [[]]).map((lane) => html`<div class="timeline-lane">${barsOf(lane)}</div>`)}
+    ${freezes.map((freeze) => html`<i class="timeline-freeze" style=${extent(scale, freeze)}></i>`)}
+    ${(holds.lanes.length || waits.lanes.length ? holds.lanes : [[]]).map((lane) => html`<div class="timeline-lane">${barsOf(lane)}</div>`)}
     <${Rest} claims=${holds.rest} scale=${scale} label=${count(holds.rest.length, "more holder")} />
     ${waits.lanes.map((lane) => html`<div class="timeline-lane waits">${barsOf(lane)}</div>`)}
     <${Rest} claims=${waits.rest} scale=${scale} label=${count(waits.rest.length, "more wait")} />`;
@@ -59,12 +60,13 @@ function Bar({ claim, prefix, scale, controls }) {
   const classes = [
     isWait ? "timeline-wait" : "timeline-hold",
     mark && "lost",
+    claim.closure && "closed",
     from < scale.from && "began-earlier",
     to > scale.to && (to === Infinity ? "living" : "ends-later"),
   ];
   const room = Math.floor((pixels(scale, claim) - PADDING_PX - (isWait ? WAIT_ENDS_PX : 0)) / LETTER_PX);
-  const label = room >= LETTERS_MIN && shortenName(claim.holder, (text) => text.length <= room, prefix);
-  const detail = claim.permits ? describeMode(claim) : about(durationOf(claim, scale.now));
+  const label = room >= LETTERS_MIN && labelOf(claim, room, prefix);
+  const detail = claim.permits ? describeMode(claim) : claim.began && about(durationOf(claim, scale.now));
   const texts = label ? (label.length + detail.length < room ? [label, detail] : [label]) : [];
   // Speech input finds a button by the text that it shows, so its name contains that.
   const name = `${label ? `${texts.join(" ")}: ` : ""}${describeClaim(claim, scale.now)}`;
@@ -75,6 +77,16 @@ function Bar({ claim, prefix, scale, controls }) {
     ${label && html`<span class="timeline-label">${label}${texts.length > 1 && html` <small>${detail}</small>`}</span>`}
     ${mark && to <= scale.to && html`<${EndMark} kind=${mark} />`}
   </button>`;
+}
+
+/**
+ * A closure begins with its cause, and a booking with its person. The browser cuts their ends.
+ * @type {(claim: Claim, room: number, prefix: string) => string}
+ */
+function labelOf(claim, room, prefix) {
+  const { closure, holder, user } = claim;
+  if (closure) return closure.taints && user ? `${holder} by ${user}` : holder;
+  return isBooking(claim) ? clientTitle(claim) : shortenName(holder, (text) => text.length <= room, prefix);
 }
 
 /** @param {{ kind: Mark }} props */

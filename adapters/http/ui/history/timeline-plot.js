@@ -57,7 +57,7 @@ export function TimelinePlot({ rows, others, hasNames, period, now, bands, momen
   };
   const ticks = timeTicks(period, scale.width);
   const shownMoment = moment && overlaps(moment, period) ? moment : undefined;
-  const longestName = Math.max(0, ...rows.map(({ lock, queue }) => (queue === undefined ? lockTitle(lock) : `queue ${queue}`).length));
+  const longestName = Math.max(0, ...rows.map(({ lock, locksTitle, queue }) => (queue === undefined ? (locksTitle ?? lockTitle(lock)) : `queue ${queue}`).length));
   return html`<div class="timeline-plot ${hasNames ? "" : "single"}" role="group" tabindex="0" ...${gestures} onKeyDown=${onKeyDown}
     style=${{ "--longest-name": `${longestName * (LETTER_PX + 1) + PADDING_PX}px` }}
     aria-label="Timeline. The arrow keys move it, plus and minus zoom, and Enter shows the holders at its middle. Tab leads to its bars.">
@@ -117,12 +117,13 @@ function useBarControls(rows, period, axis) {
 }
 
 /** @param {{ row: Row }} props */
-function RowName({ row: { lock, queue, holds, waits } }) {
+function RowName({ row: { lock, locksTitle, queue, holds, waits } }) {
   const failures = (/** @type {Row["holds"]} */ { lanes, rest }) => [...lanes.flat(), ...rest].filter(markOf).length;
   const [failedHolds, failedWaits] = [holds, waits].map(failures);
   const notes = [failedHolds && count(failedHolds, queue === undefined ? "lost grant" : "failed attempt"), failedWaits && count(failedWaits, "failed wait")];
   return html`<div class="timeline-name">
-    ${queue === undefined ? html`<${LockLink} lock=${lock} />` : html`<span><span class="soft">queue </span><a class="name" href=${queueRoute(queue)}>${queue}</a></span>`}
+    ${locksTitle ? html`<span>${locksTitle}</span>`
+      : queue === undefined ? html`<${LockLink} lock=${lock} />` : html`<span><span class="soft">queue </span><a class="name" href=${queueRoute(queue)}>${queue}</a></span>`}
     ${failedHolds + failedWaits > 0 && html`<small class="danger">${notes.filter(Boolean).join(", ")}</small>`}
     ${waits.lanes.flat().some(({ ended }) => !ended) && html`<${StandbyNote} lock=${lock} />`}
   </div>`;

@@ -1,14 +1,14 @@
 // Arranges grants and waits in the rows and lanes of the timeline.
 
-import { reservedText } from "../common/names.js";
+import { pathOf, reservedText } from "../common/names.js";
 import { markOf } from "./claims.js";
 
 /** @import { Claim } from "./claims.js" */
 /** @import { Period } from "./range.js" */
 /** @typedef {{ lanes: Claim[][], rest: Claim[] }} Lanes `rest` are the claims that found no lane */
 /**
- * A lock, or all channels of a `queue`.
- * @typedef {{ key: string, lock: string, queue?: string, holds: Lanes, waits: Lanes }} Row
+ * A lock, or all channels of a `queue`. Its `holds` include its closures, and `freezes` are those of its prefixes.
+ * @typedef {{ key: string, lock: string, locksTitle?: string, queue?: string, freezes: Claim[], holds: Lanes, waits: Lanes }} Row
  */
 
 const ROWS_MAX = 16;
@@ -21,7 +21,7 @@ const FAILED_LANES_MIN = 10;
 const PAUSE_FRACTION = 1 / 400;
 
 /**
- * Puts claims into rows, those with bad ends first and those without changes last.
+ * Puts claims into rows: freezes and those with bad ends first and those without changes last.
  * If there are too many rows, those with waits and changes stay.
  * @param {Claim[]} claims
  * @param {Period} period
@@ -29,16 +29,20 @@ const PAUSE_FRACTION = 1 / 400;
  */
 export function arrange(claims, period) {
   const groups = [...Map.groupBy(claims, rowKey)].map(([key, members]) => ({ key, members, ...weigh(members, period) }));
-  groups.sort((one, other) => other.failures - one.failures || other.waited - one.waited || other.changes - one.changes);
+  groups.sort((one, other) => other.freezes - one.freezes || other.failures - one.failures || other.waited - one.waited || other.changes - one.changes);
   const shown = groups.slice(0, ROWS_MAX);
-  shown.sort((one, other) => Math.sign(other.failures) - Math.sign(one.failures) || Math.sign(other.changes) - Math.sign(one.changes) || compareKeys(one.key, other.key));
+  shown.sort((one, other) => other.freezes - one.freezes || Math.sign(other.failures) - Math.sign(one.failures)
+    || Math.sign(other.changes) - Math.sign(one.changes) || compareKeys(one.key, other.key));
   const lanesMax = Math.max(LANES_MIN, Math.floor(LANES_SHARED / shown.length));
+  const freezes = claims.filter(isFreeze);
   const rows = shown.map(({ key, members }) => {
-    const [{ lock }] = members;
+    const [{ lock, locksTitle }] = members;
     const waits = members.filter(({ isWait }) => isWait);
     return {
       key,
       lock,
+      locksTitle,
+      freezes: freezes.filter(({ closure }) => pathOf(lock)?.startsWith(closure?.prefix ?? "")),
       queue: reservedText(lock, "_queue"),
       holds: packLanes(members.filter(({ isWait }) => !isWait), lanesMax),
       waits: packLanes(waits, waits.some(markOf) ? Math.max(FAILED_LANES_MIN, lanesMax) : lanesMax),
@@ -48,7 +52,11 @@ export function arrange(claims, period) {
 }
 
 /** @param {Claim} claim */
-export function rowKey({ lock }) {
+const isFreeze = ({ closure }) => closure?.prefix !== undefined;
+
+/** @param {Claim} claim */
+export function rowKey({ lock, locksTitle }) {
+  if (locksTitle) return `{_locks ${locksTitle}`;
   const queue = reservedText(lock, "_queue");
   return queue === undefined ? lock : `{_queue ${queue}`;
 }
@@ -68,6 +76,7 @@ const compareKeys = (one, other) => Number(one.startsWith("{")) - Number(other.s
 function weigh(claims, period) {
   const overlap = (/** @type {Claim} */ { from, to }) => Math.min(to, period.to) - Math.max(from, period.from);
   return {
+    freezes: claims.filter(isFreeze).length,
     failures: claims.filter(markOf).length,
     waited: claims.reduce((sum, claim) => sum + (claim.isWait ? overlap(claim) : 0), 0),
     changes: claims.filter(({ from, to }) => from >= period.from || to <= period.to).length,

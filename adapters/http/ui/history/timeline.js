@@ -26,7 +26,7 @@ export function Timeline({ scope, range, moment }) {
   const { body, problem, isOld } = usePastClaims(scope, range.query, range.isLive);
   const [period, move] = useMovablePeriod(range);
   const { rows, others } = useMemo(
-    () => arrange([...(body?.grants ?? []), ...(body?.waits ?? [])].filter((claim) => overlaps(claim, range)), range),
+    () => arrange([...(body?.grants ?? []), ...(body?.waits ?? []), ...(body?.closures ?? [])].filter((claim) => overlaps(claim, range)), range),
     [body, range.query.from, range.query.to],
   );
   const drawnUntil = Math.max(range.from, Math.min(body?.grantsUntil ?? Infinity, body?.waitsUntil ?? Infinity));
@@ -44,7 +44,7 @@ export function Timeline({ scope, range, moment }) {
   const advice = scope.prefix === undefined ? "filter by holder or user" : "choose a longer prefix, a holder or a user";
   return html`<section class="timeline" aria-label="Timeline" aria-busy=${isOld}>
     <div class="history-card">
-      <div class="timeline-head"><h2>Timeline</h2><${Legend} hasBands=${bands.length > 0} /><${MoveButtons} onMove=${onMove} endsNow=${!range.query.to} /></div>
+      <div class="timeline-head"><h2>Timeline</h2><${Legend} hasBands=${bands.length > 0} hasClosures=${Boolean(body?.closures.length)} /><${MoveButtons} onMove=${onMove} endsNow=${!range.query.to} /></div>
       <${TimelinePlot} rows=${rows} others=${others} hasNames=${scope.lock === undefined} period=${period} now=${serverNow()} bands=${bands} moment=${moment}
         onMove=${onMove} onPick=${pick}>
         ${body && !isOld ? (body.complete && drawnUntil === Infinity ? "No grants in this range." : "No grants are known in this range.") : !problem && "Loading …"}
@@ -54,9 +54,10 @@ export function Timeline({ scope, range, moment }) {
       ${drawnUntil < Infinity && html`<p class="notice">
         <strong>This range has more than the timeline can draw.</strong> Bars after ${formatDateTime(drawnUntil)} are missing. Zoom in, or ${advice}.
       </p>`}
-      ${(others.length > 0 || body?.lacksUnchanged) && html`<p class="timeline-note">
+      ${(others.length > 0 || body?.lacksUnchanged || body?.lacksClosures) && html`<p class="timeline-note">
         ${others.length > 0 && "The locks with failures, waits and changes have rows. "}
         ${body?.lacksUnchanged && "Some grants that span the whole range are left out. "}
+        ${body?.lacksClosures && "Some closed times may be left out. "}
         To see others, ${advice}.
       </p>`}
     </div>
@@ -100,10 +101,11 @@ function useMovablePeriod(range) {
   return [draft.period ?? { from: range.from, to: range.to }, move];
 }
 
-/** @param {{ hasBands: boolean }} props */
-function Legend({ hasBands }) {
+/** @param {{ hasBands: boolean, hasClosures: boolean }} props */
+function Legend({ hasBands, hasClosures }) {
   return html`<ul class="timeline-legend" aria-label="Legend">
     <li><i class="timeline-hold"></i>held</li>
+    ${hasClosures && html`<li><i class="timeline-hold closed"></i>closed</li>`}
     <li><i class="timeline-wait"></i>waited</li>
     <li><i class="timeline-wait living"></i>still waits</li>
     <li><${EndMark} kind="clock" />expired, timed out</li>

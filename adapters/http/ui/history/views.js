@@ -7,6 +7,7 @@ import { AtThisTime, useMoment } from "./moment.js";
 import { PastEvents, RememberedEvents } from "./past-events.js";
 import { RangePicker, RangeTitle } from "./range-picker.js";
 import { readRange, setParams } from "./range.js";
+import { Refusals } from "./refusals.js";
 import { serverNow } from "./requests.js";
 import { Charts, MostWaited, StatisticsFigures, StatisticsNote, useStatistics } from "./statistics.js";
 import { Timeline } from "./timeline.js";
@@ -29,8 +30,9 @@ export function History({ params }) {
  * @param {string} [props.title]
  * @param {Params} props.params those of the address
  * @param {boolean} [props.hasTimeline] adds the filters, the holders at a time, the timeline and the events
+ * @param {number} [props.oldestItemMs] of a work queue, whose statistics lack the items that still wait
  */
-export function HistorySection({ scope: locks, title = "History", params, hasTimeline = false }) {
+export function HistorySection({ scope: locks, title = "History", params, hasTimeline = false, oldestItemMs }) {
   useLive();
   const scope = hasTimeline ? { ...locks, holder: params.holder, user: params.user } : locks;
   const range = readRange(params, serverNow());
@@ -46,7 +48,8 @@ export function HistorySection({ scope: locks, title = "History", params, hasTim
     ${hasTimeline && html`<${Claims} scope=${scope} range=${range} at=${params.at} />`}
     <${StatisticsNote} result=${result} range=${range} hasTimeline=${hasTimeline} />
     ${statistics && html`<div class="history" aria-busy=${result.isOld}>
-      <${StatisticsFigures} statistics=${statistics} />
+      <${StatisticsFigures} statistics=${statistics} oldestItemMs=${range.query.to ? 0 : oldestItemMs} />
+      <${Refusals} statistics=${statistics} isBrief=${!hasTimeline} />
       <${Charts} statistics=${statistics} />
       ${scope.prefix !== undefined && html`<${MostWaited} statistics=${statistics} />`}
     </div>`}

@@ -8,13 +8,12 @@ import { describeValues, listPairs, reservedText } from "../../common/names.js";
 import { emphasized, firstNames, LimitLink, Meter } from "../../common/widgets.js";
 import { number } from "../../format.js";
 import { lockRoute, Table } from "../../parts.js";
-import { holderName } from "../locks/describe.js";
 import { describeMaximum } from "./maximum.js";
 
 /**
- * @import { Column, LimitPage, LockPage, Request, Waiter } from "../../common/api.js"
+ * @import { Client, Column, LimitPage, LockPage, Request, Waiter } from "../../common/api.js"
  * @typedef {{
- *   lock: string, limit: string, max: number | null, per_ms?: number, used: number, waiting: number, holders: string[], waiters: Waiter[],
+ *   lock: string, limit: string, max: number | null, per_ms?: number, used: number, waiting: number, holders: Client[], waiters: Waiter[],
  * }} Usage
  */
 
@@ -56,8 +55,7 @@ async function readUsage(selector, limitsPath, request) {
     const grants = [...holders, ...lost];
     const listed = grants.reduce((sum, { permits = 1 }) => sum + permits, 0);
     const used = grants.length < HOLDERS_LISTED_MAX ? listed : await readUsedPermits(limit.name, lock, request) ?? listed;
-    const names = [...holders.map(holderName), ...(limit.per_ms ? lost.map(({ holder }) => holder) : [])];
-    values.push({ lock, limit: limit.name, max: limit.max, per_ms: limit.per_ms, used, waiting, waiters, holders: names });
+    values.push({ lock, limit: limit.name, max: limit.max, per_ms: limit.per_ms, used, waiting, waiters, holders: limit.per_ms ? grants : holders });
   }
   /** @param {Usage} usage */
   const share = ({ used, max }) => (max === null ? 0 : used / Math.max(1, max));

@@ -1,15 +1,17 @@
 // What an operator can do about a lock: revoke it, take it from its holder, or cancel a wait.
 
-import { addressOf } from "../../ask.js";
-import { ActionDialog, sendChange } from "../../common/dialog.js";
+import { addressOf, withParams } from "../../ask.js";
+import { PAGE_MAX, useAnswer } from "../../common/api.js";
+import { ActionButton, ActionDialog, sendChange } from "../../common/dialog.js";
 import { html } from "../../common/html.js";
-import { lockTitle } from "../../common/names.js";
+import { isOwnBooking, isPermitted, userName } from "../../common/permissions.js";
 import { about, span } from "../../format.js";
 import { recall, remember } from "../../memory.js";
-import { Name } from "../../parts.js";
+import { Client, LockName } from "../../parts.js";
+import { BookingActions } from "../sharing/booking.js";
 
 /**
- * @import { Holder, Problem, Waiter } from "../../common/api.js"
+ * @import { Answer, Holder, Problem, TicketPage, Waiter } from "../../common/api.js"
  * @import { Fields } from "../../common/dialog.js"
  * @import { OpenDialog } from "../../common/hooks.js"
  * @typedef {{ lock: string, holder: Holder, onClose: () => void }} GrantDialogProps
@@ -17,22 +19,32 @@ import { Name } from "../../parts.js";
 
 /** The server requires a reason for a dry run too, but does not store it. */
 const DRY_RUN_REASON = "?";
+const MINUTES_TO_FINISH = { "1 minute": 1, "5 minutes": 5, "15 minutes": 15, "1 hour": 60 };
 
 /**
  * The buttons for one holder. A lock that never expires cannot be revoked.
  * @param {{ lock: string, holder: Holder, openDialog: OpenDialog }} props
  */
 export function HolderActions({ lock, holder, openDialog }) {
-  /** @param {(props: GrantDialogProps) => unknown} Dialog */
-  const open = (Dialog) => () => openDialog((onClose) => html`<${Dialog} lock=${lock} holder=${holder} onClose=${onClose} />`);
-  return html`${holder.remaining_ms !== null && html`<button onClick=${open(RevokeDialog)}>Revoke …</button>`}
-    <button class="grave" onClick=${open(ForceDialog)}>Force-unlock …</button>`;
+  const props = { lock, holder, openDialog };
+  if (isOwnBooking(holder) && isPermitted("lock", lock)) return html`<${BookingActions} ...${props} />`;
+  return isPermitted("force", lock) && html`
+    ${holder.remaining_ms !== null && html`<${ActionButton} label="Revoke" dialog=${RevokeDialog} ...${props} />`}
+    <${ActionButton} label="Force-unlock" kind="grave" dialog=${ForceDialog} ...${props} />`;
 }
 
-/** @param {{ waiter: Waiter, openDialog: OpenDialog }} props */
-export function CancelButton({ waiter, openDialog }) {
-  const open = () => openDialog((onClose) => html`<${CancelDialog} waiter=${waiter} onClose=${onClose} />`);
-  return html`<button onClick=${open}>Cancel wait …</button>`;
+/**
+ * Returns a function that gives a waiter its button, if the user may cancel the wait. Only the list of tickets has their users.
+ * @param {OpenDialog} openDialog
+ * @param {string} [prefix] that of the locks
+ * @returns {(lock: string, waiter: Waiter) => unknown}
+ */
+export function useCancelButtons(openDialog, prefix) {
+  /** @type {Answer<TicketPage>} */
+  const { body } = useAnswer(withParams("/v1/tickets", { prefix, limit: PAGE_MAX }));
+  const own = new Set(body?.tickets.filter(({ user }) => user && user === userName()).map(({ ticket }) => ticket));
+  return (lock, waiter) => (isPermitted("force", lock) || own.has(waiter.ticket))
+    && html`<${ActionButton} label="Cancel wait" dialog=${CancelDialog} waiter=${waiter} openDialog=${openDialog} />`;
 }
 
 /** @param {GrantDialogProps} props */
@@ -48,7 +60,7 @@ function ForceDialog({ lock, holder, onClose }) {
   };
   const effect = html`The holder loses the lock at once, with all other locks of the same claim (fence <code>${holder.fence}</code>).
     ${" "}It may still rely on the lock ${howLong(holder.remaining_ms)}: only a storage that checks fences refuses its writes.`;
-  return html`<${ActionDialog} title=${html`Take <span class="name"><${Name} name=${lockTitle(lock)} /></span> from <${Name} name=${holder.holder} />?`} effect=${effect}
+  return html`<${ActionDialog} title=${html`Take <${LockName} lock=${lock} /> from <${Client} ...${holder} />?`} effect=${effect}
       confirmLabel="Take the lock" isGrave dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
       describeRefusal=${describeGrantRefusal("taken")} whereToCheck="The history of the lock shows whether it was taken." onClose=${onClose}>
     <${CauseInputs} />
@@ -64,19 +76,17 @@ function RevokeDialog({ lock, holder, onClose }) {
     const ended = await endGrant(path, { ...grant, after: fields.after }, fields);
     return `Revoked. ${ended.holder} loses the lock in ${span(ended.remaining_ms ?? 0)} at the latest.`;
   };
-  const effect = html`The holder is asked to finish and release the lock (fence <code>${holder.fence}</code>).
-    ${" "}The lock ends after the time to finish, or with its current lease if that is later.`;
-  return html`<${ActionDialog} title=${html`Revoke <span class="name"><${Name} name=${lockTitle(lock)} /></span> from <${Name} name=${holder.holder} />?`} effect=${effect}
+  const leaseMs = holder.remaining_ms ?? 0;
+  const effect = html`The holder keeps the lock (fence <code>${holder.fence}</code>) for the rest of its lease, <strong>${span(leaseMs)}</strong>,
+    ${" "}and cannot renew it beyond the time to finish. ${holder.owner && "Its owner is not notified. "}To end it sooner, use Force-unlock.`;
+  return html`<${ActionDialog} title=${html`Revoke <${LockName} lock=${lock} /> from <${Client} ...${holder} />?`} effect=${effect}
       confirmLabel="Revoke the lock" dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
       describeRefusal=${describeGrantRefusal("revoked")} whereToCheck="The history of the lock shows whether it was revoked." onClose=${onClose}>
     <${CauseInputs} />
     <label class="field"><span>Time to finish</span>
       <select name="after">
         <option value="0s">Until its lease ends</option>
-        <option value="1m">1 minute</option>
-        <option value="5m">5 minutes</option>
-        <option value="15m">15 minutes</option>
-        <option value="1h">1 hour</option>
+        ${Object.entries(MINUTES_TO_FINISH).map(([label, minutes]) => minutes * 60_000 > leaseMs && html`<option value="${minutes}m">${label}</option>`)}
       </select></label>
   <//>`;
 }

@@ -3,23 +3,12 @@
 import { isElection } from "../../common/claims.js";
 import { html } from "../../common/html.js";
 import { describePairs, isWorkersLock, prefixPattern } from "../../common/names.js";
-import { about, count, number, sharing } from "../../format.js";
-import { ClientName } from "../../parts.js";
+import { about, count, dayAndTime, number, sharing, span } from "../../format.js";
+import { DAY, HOUR, MINUTE } from "../../history/times.js";
+import { now } from "../../live.js";
+import { Client, State } from "../../parts.js";
 
 /** @import { Holder, Lock } from "../../common/api.js" */
-
-/**
- * The name of a holder, with its user and owner: `load test (user ann, owner qa)`. A user that has the
- * name of the holder is left out.
- * @param {Holder} holder
- */
-export const holderName = (holder) => `${holder.holder}${describeAccounts(holder)}`;
-
-/** @param {Holder} holder */
-function describeAccounts({ holder, user, owner }) {
-  const names = [user && user !== holder && `user ${user}`, owner && `owner ${owner}`].filter(Boolean);
-  return names.length ? ` (${names.join(", ")})` : "";
-}
 
 /**
  * The holder of a lock, or why it has none.
@@ -39,7 +28,7 @@ export function describeHolders({ state, holders, waiters, lost = [] }, elapsedM
     note,
   ].filter(Boolean);
   const name = first
-    ? html`<${ClientName} name=${first.holder} /><span class="soft">${describeAccounts(first)}</span>`
+    ? html`<${Client} ...${first} />`
     : state !== "free" && html`<span class="soft">none:</span>`;
   return html`${name}${notes.length > 0 && html` <span class="soft">${notes.join(", ")}</span>`}`;
 }
@@ -58,6 +47,21 @@ export function describeTaints({ written, tainted_prefix: inherited }) {
  * @param {number} elapsedMs
  */
 export const timeLeft = ({ remaining_ms: left }, elapsedMs) => (left === null ? "never" : about(Math.max(0, left - elapsedMs)));
+
+/**
+ * The same as a time of day.
+ * @param {Holder} holder
+ * @param {number} elapsedMs
+ */
+export function describeEnd(holder, elapsedMs) {
+  if (holder.remaining_ms === null) return "it is released";
+  const left = holder.remaining_ms - elapsedMs;
+  const unit = left > DAY ? HOUR : left > MINUTE ? MINUTE : 1;
+  return html`<span class="whole">${dayAndTime(now() + left)}</span> <span class="soft whole">· in ${span(Math.round(left / unit) * unit)}</span>`;
+}
+
+/** @param {{ lock: Lock }} props A tainted lock is not free. */
+export const LockState = ({ lock }) => (lock.state === "free" && describeTaints(lock) ? html`<${State} kind="lost">tainted<//>` : html`<${State} kind=${lock.state} />`);
 
 /**
  * @param {Lock} lock

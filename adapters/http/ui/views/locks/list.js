@@ -7,9 +7,9 @@ import { useCursors } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
 import { isPermitClaim, viewRoute } from "../../common/names.js";
 import { about, count } from "../../format.js";
-import { Empty, Field, LockLink, Pages, State, Table, Trouble } from "../../parts.js";
+import { Empty, Field, LockLink, Pages, Table, Trouble } from "../../parts.js";
 import { useState } from "../../vendor/preact.js";
-import { describeHolders, describeQueue, describeTaints, timeLeft } from "./describe.js";
+import { describeHolders, describeQueue, describeTaints, LockState, timeLeft } from "./describe.js";
 import { Folders, FolderTrail } from "./folders.js";
 
 /** @import { Column, Lock, LockPage, Params, Request } from "../../common/api.js" */
@@ -115,13 +115,13 @@ const searchWords = (text) => text.normalize().replace(/["“”‘’·…=,]|(
 /** @param {{ locks: Lock[], elapsedMs: number, children: unknown }} props `children` stand for an empty list. */
 function LockTable({ locks, elapsedMs, children }) {
   if (!locks.length) return html`<${Empty}>${children}<//>`;
-  /** @param {string} taints */
-  const taintNote = (taints) => taints && `tainted: ${taints}`;
+  /** @param {Lock} lock */
+  const taintNote = (lock) => describeTaints(lock) && `${lock.state === "free" ? "" : "tainted: "}${describeTaints(lock)}`;
   /** @type {Column<Lock>[]} */
   const columns = [
     ["Lock", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
-    ["State", ({ state }) => html`<${State} kind=${state} />`, "fit bare symbol"],
-    ["Holder", (lock) => describeHolders(lock, elapsedMs, taintNote(describeTaints(lock))), "bare fill"],
+    ["State", (lock) => html`<${LockState} lock=${lock} />`, "fit bare symbol"],
+    ["Holder", (lock) => describeHolders(lock, elapsedMs, taintNote(lock)), "bare fill"],
     ["Held for", ({ holders: [first] }) => first && about(first.held_ms + elapsedMs), "num bare"],
     ["Ends in", ({ holders: [first] }) => first && timeLeft(first, elapsedMs), "num minor"],
     ["Queue", (lock) => describeQueue(lock, elapsedMs), "bare corner"],

@@ -1,16 +1,23 @@
-// Finds what needs attention: long waits, failed items, and items without a worker.
+// Finds what needs attention: long waits, failed items, and stuck items.
 
 import { withParams } from "../../ask.js";
+import { PAGE_MAX } from "../../common/api.js";
 import { queuePath } from "../queues/actions.js";
 
 /**
  * @import { Item, ItemPage, Queue, QueuePage, Request, Ticket } from "../../common/api.js"
  * @typedef {{ id: string, longest: Ticket, waiting: number, totalMs: number }} LongWait All claims that wait for the same thing.
  * @typedef {Queue & { oldestFailed?: Item }} FailingQueue
+ * @typedef {{ queue: string, ageMs: number, items: number, blocker?: Item }} StuckQueue Without a `blocker`, it has no worker.
  */
 
 /** A wait is long from this time on. */
 export const LONG_WAIT_MS = 10_000;
+/** An item that has not failed, and whose queue has workers, is stuck from this age on. */
+const OLD_ITEM_MS = 600_000;
+/** How many queues with old items are searched for the cause, and how many of their items. */
+const QUEUES_SEARCHED = 10;
+const ITEMS_SEARCHED = 100;
 /** How many rows each section has. */
 export const ROWS_SHOWN = 5;
 
@@ -21,7 +28,7 @@ export const ROWS_SHOWN = 5;
  * @returns {LongWait[]}
  */
 export function findLongWaits(tickets, elapsedMs) {
-  const groups = Map.groupBy(tickets, ({ limit, locks }) => JSON.stringify(limit ? [limit.name, limit.pairs] : { locks }));
+  const groups = Map.groupBy(tickets, ({ limit, pool, locks }) => JSON.stringify(limit ? [limit.name, limit.pairs] : (pool?.title ?? { locks })));
   return [...groups]
     .map(([id, group]) => ({ id, longest: group[0], waiting: group.length, totalMs: group.reduce((sum, { waiting_ms: ms }) => sum + ms, 0) }))
     .filter(({ longest }) => longest.waiting_ms + elapsedMs >= LONG_WAIT_MS)
@@ -29,18 +36,27 @@ export function findLongWaits(tickets, elapsedMs) {
 }
 
 /**
- * The queues whose items have been ready for long while no worker takes or awaits one, the longest first.
+ * The queues whose old items have no worker, or wait behind one that keeps failing or takes long.
  * @param {Queue[]} queues
- * @param {number} elapsedMs
+ * @param {Request} request
  */
-export function findBacklogs(queues, elapsedMs) {
-  return queues
-    .filter(({ ready, taken, workers, oldest_ms: age }) => ready > 0 && !taken && !workers && (age ?? 0) + elapsedMs >= LONG_WAIT_MS)
-    .sort((a, b) => b.ready - a.ready);
+async function findStuckQueues(queues, request) {
+  const old = queues.filter(({ oldest_ms: age }) => Number(age) >= LONG_WAIT_MS).sort((a, b) => Number(b.oldest_ms) - Number(a.oldest_ms));
+  const { unserved = [], served = [] } = Object.groupBy(old, ({ ready, taken, workers }) => (ready > 0 && !taken && !workers ? "unserved" : "served"));
+  /** @type {StuckQueue[]} */
+  const stuck = unserved.map(({ queue, ready, oldest_ms: age }) => ({ queue, ageMs: Number(age), items: ready }));
+  for (const { queue, failed } of served.slice(0, QUEUES_SEARCHED)) {
+    /** @type {ItemPage} */
+    const page = await request(withParams(`${queuePath(queue)}/items`, { limit: Math.min(PAGE_MAX, failed + ITEMS_SEARCHED) }));
+    const due = page.items.filter(({ state }) => state !== "failed" && state !== "delayed");
+    const blocker = due.find(({ age_ms: age, last_failure: failure }) => age >= (failure ? LONG_WAIT_MS : OLD_ITEM_MS));
+    if (blocker) stuck.push({ queue, blocker, ageMs: blocker.age_ms, items: due.filter(({ channel }) => channel === blocker.channel).length });
+  }
+  return stuck.sort((a, b) => b.items - a.items);
 }
 
 /**
- * All queues, and those with failed items, the most first. Those that are shown have their oldest failed item.
+ * The stuck queues, and those with failed items, the most first. Those that are shown have their oldest failed item.
  * @param {string} path
  * @param {Request} request
  */
@@ -54,5 +70,5 @@ export async function readQueues(path, request) {
     const { items } = await request(withParams(`${queuePath(queue.queue)}/items`, { state: "failed", limit: 1 }));
     queue.oldestFailed = items[0];
   }
-  return { queues, failing, hasMore: Boolean(cursor) };
+  return { stuck: await findStuckQueues(queues, request), failing, hasMore: Boolean(cursor) };
 }

@@ -3,48 +3,55 @@
 
 import { addressOf, withParams, zone } from "../../ask.js";
 import { isHidden, PAGE_MAX, useAnswer } from "../../common/api.js";
+import { ActionButton } from "../../common/dialog.js";
 import { html } from "../../common/html.js";
-import { describePairs, reservedText } from "../../common/names.js";
+import { pathOf, quote } from "../../common/names.js";
+import { isPrefixPermitted } from "../../common/permissions.js";
 import { PrefixLink } from "../../common/widgets.js";
-import { Table, Trouble } from "../../parts.js";
+import { Trouble } from "../../parts.js";
+import { findOrigin, taintsOf, TaintText, ThawDialog, useTaintOrigins } from "../sharing/taints.js";
 
-/** @import { Answer, Column, Lock, LockPage, Me, Request, TaintedPrefix } from "../../common/api.js" */
+/**
+ * @import { Answer, Lock, LockPage, Me } from "../../common/api.js"
+ * @import { OpenDialog } from "../../common/hooks.js"
+ * @import { Taint } from "../sharing/taints.js"
+ */
 
 /** For how many of the user's permissions the page looks for a freeze of a shorter prefix. */
 const RIGHTS_CHECKED_MAX = 20;
 
 /**
  * A section that appears only if there are freezes.
- * @param {{ me?: Me }} props
+ * @param {{ me?: Me, openDialog: OpenDialog }} props
  */
-export function Freezes({ me }) {
+export function Freezes({ me, openDialog }) {
   /** @type {Answer<LockPage>} */
   const listed = useAnswer(withParams("/v1/locks", { selector: "_prefix = any", limit: PAGE_MAX }));
   const paths = permittedPaths(me);
-  const inherited = useAnswer(JSON.stringify(paths), { read: (_, request) => readTaintedPrefixes(paths, request) });
+  /** @type {Answer<Lock[]>} */
+  const inherited = useAnswer(JSON.stringify(paths), { read: (_, request) => Promise.all(paths.map((path) => /** @type {Promise<Lock>} */ (request(addressOf(path))))) });
   const failed = [listed, inherited].find((answer) => answer.problem && !isHidden(answer));
-  const found = [...(listed.body?.locks.flatMap(toTaintedPrefix) ?? []), ...(inherited.body ?? [])];
-  const freezes = [...new Map(found.map((freeze) => [freeze.prefix, freeze])).values()].sort((a, b) => (a.prefix < b.prefix ? -1 : 1));
+  const found = [...(listed.body?.locks ?? []), ...(inherited.body ?? [])].flatMap(taintsOf).filter(({ prefix }) => prefix !== undefined);
+  const freezes = [...new Map(found.map((taint) => [`${taint.prefix} ${taint.name}`, taint]))].sort(([a], [b]) => (a < b ? -1 : 1));
   if (!freezes.length && !failed) return null;
-  /** @type {Column<TaintedPrefix>[]} */
-  const columns = [
-    ["Locks", ({ prefix }) => html`<${PrefixLink} prefix=${prefix} />`, "main"],
-    ["Taints", ({ taints }) => html`<code>${describePairs(taints)}</code>`, "bare"],
-  ];
   return html`<section class="freezes notice">
     <div class="heading"><h2>Freezes</h2><p class="soft">Only claims that tolerate the taints get these locks.</p></div>
     ${failed ? html`<${Trouble} told=${failed} />`
-      : html`<${Table} label="Freezes" columns=${columns} rows=${freezes} keyOf=${(/** @type {TaintedPrefix} */ { prefix }) => prefix} />`}
+      : html`<ul aria-label="Freezes">${freezes.map(([key, taint]) => html`<${Freeze} key=${key} taint=${taint} openDialog=${openDialog} />`)}</ul>`}
   </section>`;
 }
 
-/**
- * @param {Lock} lock
- * @returns {TaintedPrefix[]}
- */
-function toTaintedPrefix({ lock, written }) {
-  const prefix = reservedText(lock, "_prefix");
-  return prefix !== undefined && written?.taints ? [{ prefix, taints: written.taints }] : [];
+/** @param {{ taint: Taint, openDialog: OpenDialog }} props */
+function Freeze({ taint, openDialog }) {
+  const { lock, prefix = "" } = taint;
+  // The history has the freeze under each path that it covers.
+  const origins = useTaintOrigins({ lock: quote(pathOf(lock) ?? (prefix || "/")) }, [taint]);
+  const from = findOrigin(taint, origins)?.began;
+  return html`<li>
+    <p><${PrefixLink} prefix=${prefix} /> <${TaintText} taint=${taint} origins=${origins} hasPrefix=${false} /></p>
+    <a href=${withParams("#/history", { prefix, from })}>Who was refused</a>
+    ${isPrefixPermitted("force", prefix) && html`<${ActionButton} label="Thaw" dialog=${ThawDialog} taint=${taint} openDialog=${openDialog} />`}
+  </li>`;
 }
 
 /**
@@ -57,14 +64,4 @@ function permittedPaths(me) {
   if (patterns.includes("*")) return [];
   const paths = patterns.filter((pattern) => !pattern.startsWith("{")).map((pattern) => pattern.replace(/\*$/, ""));
   return [...new Set(paths)].slice(0, RIGHTS_CHECKED_MAX);
-}
-
-/**
- * @param {string[]} paths
- * @param {Request} request
- */
-async function readTaintedPrefixes(paths, request) {
-  /** @type {Lock[]} */
-  const locks = await Promise.all(paths.map((path) => request(addressOf(path))));
-  return locks.flatMap((lock) => lock.tainted_prefix ?? []);
 }

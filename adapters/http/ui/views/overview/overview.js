@@ -1,11 +1,14 @@
-// The first page: what needs attention, then the health of the servers and the recent activity. It
-// leaves out what the user may not read.
+// The first page: the user's bookings, what needs attention, the health of the servers and the recent
+// activity. It leaves out what the user may not read.
 
 import { assess, ServerHealth } from "../../cluster.js";
 import { isHidden, PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
 import { useClaims } from "../../common/claims.js";
+import { ActionButton } from "../../common/dialog.js";
+import { useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
-import { queueRoute, viewRoute } from "../../common/names.js";
+import { queueRoute, shortenPath, viewRoute } from "../../common/names.js";
+import { ownerName, permittedPatterns, permittedPrefixes } from "../../common/permissions.js";
 import { emphasized, Figures, firstNames, WaitTarget } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
@@ -13,19 +16,25 @@ import { ClientName, Empty, Table, Trouble } from "../../parts.js";
 import { ofGroup, OwnerNote } from "../cluster/groups.js";
 import { Elections, findElections } from "../elections.js";
 import { isFull, UsageTable, useUsage } from "../limits/usage.js";
-import { describeFailure } from "../queues/items.js";
-import { findBacklogs, findLongWaits, LONG_WAIT_MS, readQueues, ROWS_SHOWN } from "./findings.js";
+import { ItemLink } from "../queues/item-link.js";
+import { channelSelector, describeFailure, describeState } from "../queues/items.js";
+import { BookDialog } from "../sharing/booking.js";
+import { FreezeDialog } from "../sharing/taints.js";
+import { OwnBookings } from "./bookings.js";
+import { findLongWaits, LONG_WAIT_MS, readQueues, ROWS_SHOWN } from "./findings.js";
 import { Freezes } from "./freezes.js";
 
 /**
- * @import { Answer, Column, Me, Params, Queue, Ticket } from "../../common/api.js"
+ * @import { Answer, Column, Me, Params, Ticket } from "../../common/api.js"
  * @import { Figure, Tone } from "../../common/widgets.js"
  * @import { Groups } from "../cluster/groups.js"
- * @import { FailingQueue, LongWait } from "./findings.js"
+ * @import { FailingQueue, LongWait, StuckQueue } from "./findings.js"
  */
 
 /** @param {{ servers: Answer<unknown>, groups?: Groups, me?: Me, params: Params }} props */
 export function Overview({ servers, groups, me, params }) {
+  const [dialog, openDialog] = useDialog();
+  const mayLock = permittedPatterns("lock").length > 0;
   const claims = useClaims();
   const usage = useUsage("_limit = any");
   const queues = useAnswer(`/v1/queues?limit=${PAGE_MAX}`, { seconds: POLL_SECONDS, read: readQueues });
@@ -37,18 +46,24 @@ export function Overview({ servers, groups, me, params }) {
   const full = usage.body?.values.filter(isFull) ?? [];
   const jobs = sumOf(full, "waiting");
   const failing = queues.body?.failing ?? [];
-  const backlogs = findBacklogs(queues.body?.queues ?? [], queues.elapsedMs);
+  const stuck = queues.body?.stuck ?? [];
   const health = servers.body ? assess(servers.body) : undefined;
   const figures = [
     figure("Long waits", waits.length, "warning", "waits", blocked.length ? count(blocked.length, "claim waits", "claims wait") : "no claim waits"),
     figure("Full limits", full.length, jobs > 0 && "warning", "limits", jobs ? count(jobs, "job waits", "jobs wait") : "no job waits"),
     figure("Failed items", sumOf(failing, "failed"), "danger", "queues", inQueues(failing)),
-    figure("Without a worker", sumOf(backlogs, "ready"), "warning", "queues", inQueues(backlogs)),
+    figure("Stuck items", sumOf(stuck, "items"), "warning", "queues", inQueues(stuck)),
     health && figure("Server problems", health.wrong.length, "danger", "cluster", `among ${count(health.servers.length, "server")}${ofGroup(groups?.own)}`),
   ];
   return html`
-    <h1>Overview</h1>
-    <${Freezes} me=${me} />
+    <div class="page-head">
+      <h1>Overview</h1>
+      ${permittedPrefixes("force").length > 0 && html`<${ActionButton} label="Freeze" dialog=${FreezeDialog} openDialog=${openDialog} />`}
+      ${mayLock && html`<${ActionButton} label="Book" kind="primary" dialog=${BookDialog} openDialog=${openDialog} />`}
+    </div>
+    <div class="sections">${dialog}</div>
+    <div class="sections">${mayLock && ownerName() && html`<${OwnBookings} owner=${ownerName()} openDialog=${openDialog} />`}</div>
+    <${Freezes} me=${me} openDialog=${openDialog} />
     ${unfinished && html`<${Trouble} told=${unfinished} />`}
     ${!answers.length && html`<${Empty}>You may not read any lock in this zone. An admin can allow it with <code>tenure user allow</code>.<//>`}
     ${answers.length > 0 && !unfinished && html`<div class="summary"><${Figures} figures=${figures} /></div>`}
@@ -62,8 +77,8 @@ export function Overview({ servers, groups, me, params }) {
     <${Section} title="Failed items" rows=${failing} view="queues">
       <${FailedItems} queues=${failing.slice(0, ROWS_SHOWN)} />
     <//>
-    <${Section} title="Items without a worker" rows=${backlogs} view="queues">
-      <${Backlogs} queues=${backlogs.slice(0, ROWS_SHOWN)} elapsedMs=${queues.elapsedMs} />
+    <${Section} title="Stuck items" rows=${stuck} view="queues">
+      <${StuckItems} queues=${stuck.slice(0, ROWS_SHOWN)} elapsedMs=${queues.elapsedMs} />
     <//>
     <${Section} title="Elections" rows=${elections} view="waits" note="Standbys wait until their leader ends.">
       <${Elections} elections=${elections.slice(0, ROWS_SHOWN)} />
@@ -83,7 +98,7 @@ export function Overview({ servers, groups, me, params }) {
  */
 const sumOf = (rows, field) => rows.reduce((sum, row) => sum + row[field], 0);
 
-/** @param {Queue[]} queues */
+/** @param {unknown[]} queues */
 const inQueues = (queues) => `in ${queues.length ? count(queues.length, "queue") : "any queue"}`;
 
 /**
@@ -118,9 +133,11 @@ function LongWaits({ waits, elapsedMs }) {
 }
 
 /** @param {Ticket} ticket */
-function describeBlockers({ blocked_by: blockers, tainted }) {
-  const names = blockers.map(({ holder, fence }) => (fence ? holder : `${holder} (ahead in the queue)`));
-  return tainted || names.length ? firstNames(tainted ? ["a taint", ...names] : names) : html`<span class="soft">no client</span>`;
+function describeBlockers({ blocked_by: blockers, tainted, pool }) {
+  if (pool?.isMostlyTainted) return html`<span class="danger">${pool.state}</span>`;
+  if (pool) return html`${firstNames(blockers)} <span class="note">${pool.state}</span>`;
+  const names = blockers.map((client) => (client.fence ? client : { holder: `${shortenPath(client.holder)} (ahead in the queue)` }));
+  return tainted || names.length ? firstNames(tainted ? [{ holder: "a taint" }, ...names] : names) : html`<span class="soft">no client</span>`;
 }
 
 /** @param {{ queues: FailingQueue[] }} props */
@@ -134,13 +151,17 @@ function FailedItems({ queues }) {
   return html`<${Table} label="Failed items" columns=${columns} rows=${queues} keyOf=${(/** @type {FailingQueue} */ { queue }) => queue} />`;
 }
 
-/** @param {{ queues: Queue[], elapsedMs: number }} props */
-function Backlogs({ queues, elapsedMs }) {
-  /** @type {Column<Queue>[]} */
+/** @param {{ queues: StuckQueue[], elapsedMs: number }} props */
+function StuckItems({ queues, elapsedMs }) {
+  /** @param {StuckQueue} queue */
+  const describeCause = ({ queue, blocker }) => (blocker ? html`item <${ItemLink} queue=${queue} item=${blocker.item} />
+    ${blocker.last_failure ? html`, ${count(blocker.attempts, "attempt")}: ${describeFailure(blocker)}` : html` ${describeState(blocker, elapsedMs)}`}` : "no worker");
+  /** @type {Column<StuckQueue>[]} */
   const columns = [
-    ["Queue", ({ queue }) => html`<a class="name" href=${queueRoute(queue)}>${queue}</a>`, "main"],
-    ["Oldest item", ({ oldest_ms: age }) => about((age ?? 0) + elapsedMs)],
-    ["Ready", ({ ready }) => emphasized(ready, "warning"), "num corner"],
+    ["Queue", ({ queue, blocker }) => html`<a class="name" href=${queueRoute(queue, { selector: blocker && channelSelector(blocker.channel) })}>${queue}</a>`, "main"],
+    ["Cause", describeCause, "bare fill"],
+    ["Age", ({ ageMs }) => about(ageMs + elapsedMs), "bare"],
+    ["Items", ({ items }) => emphasized(items, "warning"), "num corner"],
   ];
-  return html`<${Table} label="Items without a worker" columns=${columns} rows=${queues} keyOf=${(/** @type {Queue} */ { queue }) => queue} />`;
+  return html`<${Table} label="Stuck items" columns=${columns} rows=${queues} keyOf=${(/** @type {StuckQueue} */ { queue }) => queue} />`;
 }

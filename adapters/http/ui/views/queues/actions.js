@@ -1,7 +1,9 @@
 // What an operator can do with the items of a work queue: retry or drop one, or all failed ones.
 
-import { ActionDialog, sendChange } from "../../common/dialog.js";
+import { ActionButton, ActionDialog, sendChange } from "../../common/dialog.js";
 import { html } from "../../common/html.js";
+import { listPairs, quote } from "../../common/names.js";
+import { isPermitted } from "../../common/permissions.js";
 import { count } from "../../format.js";
 
 /**
@@ -17,15 +19,17 @@ const WHERE_TO_CHECK = "The list of items shows what has changed.";
 /** @param {string} queue */
 export const queuePath = (queue) => `/v1/queues/${encodeURIComponent(queue)}`;
 
+/** @param {Item} item */
+export const mayChangeItem = ({ queue, channel }) => isPermitted("force", `{${[`_queue=${quote(queue)}`, listPairs(channel)].filter(Boolean).join(", ")}}`);
+
 /**
  * The buttons for one item. An item that a worker has is left alone.
  * @param {{ item: Item, openDialog: OpenDialog }} props
  */
 export function ItemActions({ item, openDialog }) {
-  if (item.state === "taken") return null;
+  if (item.state === "taken" || !mayChangeItem(item)) return null;
   const actions = ["failed", "retrying"].includes(item.state) ? [RETRY, DROP] : [DROP];
-  return actions.map((action) => html`<button
-    onClick=${() => openDialog((onClose) => html`<${ItemDialog} action=${action} item=${item} onClose=${onClose} />`)}>${action.label} …</button>`);
+  return actions.map((action) => html`<${ActionButton} label=${action.label} dialog=${ItemDialog} action=${action} item=${item} openDialog=${openDialog} />`);
 }
 
 /**
@@ -33,9 +37,8 @@ export function ItemActions({ item, openDialog }) {
  * @param {{ queue: string, selector?: string, openDialog: OpenDialog }} props
  */
 export function FailedItemsActions({ queue, selector, openDialog }) {
-  return [RETRY, DROP].map((action) => html`<button class=${action.isGrave ? "grave" : ""}
-    onClick=${() => openDialog((onClose) => html`<${FailedItemsDialog} action=${action} queue=${queue} selector=${selector} onClose=${onClose} />`)}>
-    ${action.label} all failed …</button>`);
+  return [RETRY, DROP].map((action) => html`<${ActionButton} label="${action.label} all failed" kind=${action.isGrave ? "grave" : ""}
+    dialog=${FailedItemsDialog} action=${action} queue=${queue} selector=${selector} openDialog=${openDialog} />`);
 }
 
 /** @param {{ action: Action, item: Item, onClose: () => void }} props */

@@ -7,7 +7,7 @@ import { html } from "../../common/html.js";
 import { describePairs, pairsOf, queueRoute } from "../../common/names.js";
 import { about, count } from "../../format.js";
 import { Empty, Name, Pages, State, Table, Trouble } from "../../parts.js";
-import { FailedItemsActions, ItemActions, queuePath } from "./actions.js";
+import { FailedItemsActions, ItemActions, mayChangeItem, queuePath } from "./actions.js";
 import { ItemLink } from "./item-link.js";
 
 /** @import { Answer, Column, Item, ItemPage, Params } from "../../common/api.js" */
@@ -49,7 +49,7 @@ export function Items({ queue, params }) {
         ${["", ...Object.keys(STATES)].map((name) => html`
           <a href=${queueRoute(queue, { ...params, state: name })} aria-current=${name === (state ?? "") ? "true" : undefined}>${name || "all"}</a>`)}
       </nav>
-      ${items.some((item) => item.state === "failed") && html`
+      ${items.some((item) => item.state === "failed" && mayChangeItem(item)) && html`
         <p class="acts"><${FailedItemsActions} queue=${queue} selector=${selector} openDialog=${openDialog} /></p>`}
     </div>
     <${Trouble} told=${{ ...answer, body: page }} />

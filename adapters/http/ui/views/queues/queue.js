@@ -40,7 +40,7 @@ function WholeQueue({ name, params }) {
       ["Failed", number(queue.failed), undefined, queue.failed > 0 ? { tone: "danger", href: queueRoute(name, { state: "failed" }) } : {}],
       ["Idle workers", number(queue.workers)],
     ]} />`}</div>
-    <${HistorySection} title="Activity" scope=${{ queue: name }} params=${params} />
+    <${HistorySection} title="Activity" scope=${{ queue: name }} oldestItemMs=${queue?.depth ? queue.oldest_ms : 0} params=${params} />
     <search class="filters">
       <${Field} label="Channels with these pairs" hint="image=cat.png" wide value=${selector ?? ""}
         onText=${(/** @type {string} */ text) => (location.hash = queueRoute(name, { ...params, selector: text }))} />
