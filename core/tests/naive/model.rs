@@ -65,6 +65,7 @@ mod metadata;
 mod min_fence;
 mod revoke;
 pub(crate) mod tag_edits;
+mod taint_origins;
 pub(crate) mod taints;
 mod transfer;
 mod undelivered;
@@ -138,6 +139,7 @@ struct Zone {
     lock_metadata: Vec<(Key, MetadataView)>,
     /// Those taints of each lock or prefix that were set by name.
     named_taints: Vec<(Key, Tags)>,
+    taint_origins: Vec<taint_origins::TaintOrigin>,
     /// Whether a refusal is left for the next entry.
     late: bool,
 }
@@ -351,6 +353,7 @@ impl Zone {
             capacities: Vec::new(),
             lock_metadata: Vec::new(),
             named_taints: Vec::new(),
+            taint_origins: Vec::new(),
             late: false,
         }
     }

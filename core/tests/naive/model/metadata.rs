@@ -4,6 +4,7 @@ use super::Zone;
 use super::claims::reported_or_first;
 use super::machine_choices::MachineChoices;
 use super::tag_edits::named_taints_among;
+use super::taint_origins::TaintOrigin;
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, Version};
 use tenure_core::machine::Limits;
@@ -32,6 +33,7 @@ impl Zone {
         &mut self,
         write: &Write,
         named_now: &Tags,
+        user: &Bytes,
         limits: &Limits,
         reported: Option<&Answer>,
     ) -> Answer {
@@ -51,7 +53,8 @@ impl Zone {
         }
         let after = apply_write(before, write);
         let named = named_taints_among(&after.taints, &self.named_taints_of(key), named_now);
-        if !self.has_quota_for(key, &after, &named, limits) {
+        let origins = self.taint_origins_after(key, &after.taints, user);
+        if !self.has_quota_for(key, &after, &named, &origins, limits) {
             let table = Table::Cards;
             reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }
@@ -66,15 +69,17 @@ impl Zone {
         self.set_metadata(key, MetadataView { version, ..after });
         self.named_taints.retain(|(of, _)| of != key);
         self.named_taints.push((key.clone(), named));
+        self.taint_origins = origins;
         Answer::Written { version }
     }
 
-    /// Taints that were set by name count twice.
+    /// Taints that were set by name count twice. `origins` are those of the whole zone.
     pub(super) fn has_quota_for(
         &self,
         key: &Key,
         metadata: &MetadataView,
         named_taints: &Tags,
+        origins: &[TaintOrigin],
         limits: &Limits,
     ) -> bool {
         let others = self.lock_metadata.iter().filter(|(of, _)| of != key);
@@ -83,7 +88,8 @@ impl Zone {
                 metadata_bytes(of, metadata) + self.named_taints_of(of).as_bytes().len()
             })
             .sum();
-        others + metadata_bytes(key, metadata) + named_taints.as_bytes().len()
+        let origins: usize = origins.iter().map(TaintOrigin::quota_bytes).sum();
+        others + origins + metadata_bytes(key, metadata) + named_taints.as_bytes().len()
             <= limits.metadata_bytes
     }
 

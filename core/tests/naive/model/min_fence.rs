@@ -29,7 +29,8 @@ impl Zone {
         }
         let gate = fence.unwrap_or(BLANK.gate);
         let after = MetadataView { gate, ..before };
-        if !self.has_quota_for(key, &after, &self.named_taints_of(key), limits) {
+        let named = self.named_taints_of(key);
+        if !self.has_quota_for(key, &after, &named, &self.taint_origins, limits) {
             let table = Table::Cards;
             reasons.push(Answer::Refused(Refusal::Quota { what: table }));
         }

@@ -3,6 +3,7 @@
 use super::metadata::BLANK;
 use super::taints::{taints_apply, tolerates_all, write_of};
 use super::{Ticket, Zone};
+use bytes::Bytes;
 use std::collections::BTreeMap;
 use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::{Answer, Refusal, Table};
@@ -80,7 +81,7 @@ fn write_of_set(edit: &TagEdit, new: &Tags) -> Write {
     }
 }
 
-fn tags_from(pairs: &[(String, Value)]) -> Option<Tags> {
+pub(super) fn tags_from(pairs: &[(String, Value)]) -> Option<Tags> {
     let pairs = pairs
         .iter()
         .map(|(name, value)| (name.as_str(), value.clone()));
@@ -91,6 +92,7 @@ impl Zone {
     pub(super) fn edit_tags(
         &mut self,
         edit: &TagEdit,
+        user: &Bytes,
         limits: &Limits,
         reported: Option<&Answer>,
     ) -> Answer {
@@ -99,7 +101,7 @@ impl Zone {
             return Answer::Refused(Refusal::Quota { what: Table::Tags });
         };
         let named = taints_named_by(&Operation::EditTags(edit.clone()));
-        match self.write(&write_of_set(edit, &new), &named, limits, reported) {
+        match self.write(&write_of_set(edit, &new), &named, user, limits, reported) {
             Answer::Written { version } => Answer::TagsEdited { version, old, new },
             refused => refused,
         }
