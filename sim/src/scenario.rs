@@ -116,6 +116,8 @@ pub enum Scenario {
     Pools,
     /// Servers keep a history on disk and are asked who held locks, under the faults of another scenario.
     History,
+    /// As `History`, with the clients of `Pools`. Servers are asked for closures, statistics and refusals.
+    Closures,
     /// Zones move between groups, and groups are restored ([`crate::groups`]).
     Groups,
     /// As `Groups`, with owners, long leases, adoption, taints and rates.
@@ -160,6 +162,7 @@ impl Scenario {
         ("environments", Self::Environments),
         ("pools", Self::Pools),
         ("history", Self::History),
+        ("closures", Self::Closures),
         ("groups", Self::Groups),
         ("group-environments", Self::GroupEnvironments),
     ];
@@ -432,6 +435,7 @@ impl Plan {
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::Environments => return Self::with_environments(seed),
             Scenario::History => return Self::with_history(seed),
+            Scenario::Closures => return Self::with_closures(seed),
             Scenario::IdleTimes => return Self::with_idle_times(seed),
             Scenario::Lite => plan.set_up_crashes_only(&mut rand),
             Scenario::Swarm => {
@@ -553,6 +557,8 @@ impl Plan {
                 work_ppm: 0,
                 environment_ppm: 0,
                 pool_ppm: 0,
+                sets_two_taints: false,
+                passes_gates: false,
             },
             host: HostKnobs::without_faults(rand),
             nemesis: NemesisKnobs {

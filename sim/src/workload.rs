@@ -126,6 +126,12 @@ pub struct LoadKnobs {
     /// How often a client decides to do something with a pool, or with labels and taints by name.
     #[serde(default)]
     pub pool_ppm: u64,
+    /// Whether an edit sometimes sets two taints at once.
+    #[serde(default)]
+    pub sets_two_taints: bool,
+    /// Whether the clients of a pool also bring random numbers to gates.
+    #[serde(default)]
+    pub passes_gates: bool,
 }
 
 /// How a client names its requests.

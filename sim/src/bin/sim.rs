@@ -159,7 +159,7 @@ fn run_search(options: &SearchOptions) -> ExitCode {
 
 /// In a hunt one seed in so many also runs each of these scenarios. Turns of their own would give
 /// the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
-const EXTRA: [(Scenario, u64); 11] = [
+const EXTRA: [(Scenario, u64); 12] = [
     (Scenario::Work, 32),
     (Scenario::LateRequests, 32),
     (Scenario::History, 32),
@@ -172,6 +172,7 @@ const EXTRA: [(Scenario, u64); 11] = [
     (Scenario::Groups, 8),
     (Scenario::Pools, 16),
     (Scenario::GroupEnvironments, 32),
+    (Scenario::Closures, 32),
 ];
 
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take

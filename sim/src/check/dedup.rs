@@ -11,13 +11,13 @@ use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
 
 /// What makes two commands the same request.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-enum RequestIdentity {
+pub(super) enum RequestIdentity {
     CommandId(CommandId),
     Key(ZoneId, RequestId),
     Session(SessionId, u64),
 }
 
-fn request_identity(command: &Command) -> RequestIdentity {
+pub(super) fn request_identity(command: &Command) -> RequestIdentity {
     match command.client {
         RetryIdentity::None => RequestIdentity::CommandId(command.command_id),
         RetryIdentity::Key(id) => RequestIdentity::Key(command.zone, id),

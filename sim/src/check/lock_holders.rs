@@ -204,6 +204,18 @@ impl LockChecker {
         self.capacities.contains_key(&(zone, key.clone()))
     }
 
+    /// The active grants of a zone.
+    pub fn live_grants(&self, zone: ZoneId) -> impl Iterator<Item = (Fence, &LockSet)> {
+        let all = self.live.iter().filter(move |((of, _), _)| *of == zone);
+        all.map(|((_, fence), live)| (*fence, &live.parts))
+    }
+
+    /// The grants of a zone that are in their minimum time or lock delay.
+    pub fn lost_grants(&self, zone: ZoneId) -> impl Iterator<Item = (Fence, &LockSet)> {
+        let all = self.lost.iter().filter(move |((of, _), _)| *of == zone);
+        all.map(|((_, fence), lost)| (*fence, &lost.parts))
+    }
+
     /// The keys that are held, or blocked by a lock delay, once for each grant.
     pub fn occupied_locks(&self) -> impl Iterator<Item = &Part> {
         let live = self.live.values().map(|live| &live.parts);

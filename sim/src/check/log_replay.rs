@@ -9,13 +9,12 @@ mod convert;
 mod dry_runs;
 mod event_history;
 mod forced_releases;
+pub mod history;
 mod limits_and_queues;
 mod lock_updates;
 mod metadata;
 mod offer_timeouts;
 mod owners;
-mod past_holders;
-mod past_waiters;
 mod pools;
 mod reentry;
 mod refusals;
@@ -24,9 +23,9 @@ mod restored_machines;
 mod taints;
 mod undelivered_grants;
 
+pub use history::past_holders::{Holders, WALL_CLOCK_ERROR_MAX, true_time_of_day};
+pub use history::past_waiters::Waiters;
 pub use owners::Owner;
-pub use past_holders::{Holders, WALL_CLOCK_ERROR_MAX, true_time_of_day};
-pub use past_waiters::Waiters;
 pub use pools::search::{POOL_LABEL, PoolAnswer};
 
 use super::Violations;
@@ -50,6 +49,7 @@ use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
 use command_decoding::{decode_commands, is_answer_remembered};
 use convert::converted_fence;
+use history::{past_holders, past_waiters};
 use replies::grants_match_claims::{is_granted_as_requested, record_mode_coverage};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
@@ -115,6 +115,7 @@ pub struct LogReplay {
     /// The time of day of each entry, to check the history on disk.
     pub entry_times: past_holders::EntryTimes,
     past_waits: past_waiters::PastWaits,
+    past: history::PastLedger,
     metadata: metadata::MetadataLedger,
     closed: closed_zones::ClosedZones,
     rights: RightsChecker,
@@ -171,6 +172,7 @@ impl LogReplay {
             reads: ReadChecker::default(),
             entry_times: past_holders::EntryTimes::default(),
             past_waits: past_waiters::PastWaits::default(),
+            past: history::PastLedger::default(),
             metadata: metadata::MetadataLedger::default(),
             closed: closed_zones::ClosedZones::default(),
             rights: RightsChecker::default(),
@@ -282,12 +284,10 @@ impl LogReplay {
             .filter(|command| is_answer_remembered(command));
         let forgotten = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
         let spent = forgotten + self.on_machine_events(&events, &commands, beliefs, errors, marks);
-        if self.entry_times.is_enabled {
-            self.past_waits.on_entry_applied(slot, &events, &commands);
-        }
         self.track_static_grants(&commands, &events, marks);
         let budget = self.remaining_entry_budget(spent, commands.len(), reviews_taints);
         self.locks.on_entry_applied(self.stamp, budget, errors);
+        self.record_past_intervals(&events, &commands);
         self.check_owners(errors);
         self.finish_taint_review(slot);
         self.check_returned_claims_are_served(errors);
@@ -424,6 +424,7 @@ impl LogReplay {
     ) {
         let (command, answer, stamp) = (case.command, case.answer, case.stamp);
         self.check_effect_allowed(case, errors);
+        self.record_past_refusal(command, answer, marks);
         self.check_key_reuse(command, answer, errors, marks);
         self.dedup.on_answer(command, answer, stamp, errors);
         self.locks.on_answer(command, answer, stamp, errors);
@@ -438,6 +439,7 @@ impl LogReplay {
             if let Operation::ReleaseAtLeast { at_least_ms, .. } = command.operation {
                 let is_closed = self.locks.begin_min_hold_time(grant_id, at_least_ms, stamp);
                 marks.hit_if(is_closed, Mark::MinHoldTime);
+                self.past.minimum_times.extend(is_closed.then_some(fence));
             }
             self.locks
                 .on_released(grant_id, (already, entered), all, errors);
@@ -681,6 +683,7 @@ impl LogReplay {
                 .check_claim_still_allowed(self.stamp, command, errors);
             self.check_grant_tolerates_taints(acquire, grant, errors);
             self.record_pool_coverage(command, acquire, marks);
+            self.past.on_granted(grant.fence, &command.principal);
         }
         record_mode_coverage(&grant.parts, marks);
         self.owners.on_granted(command, grant);

@@ -55,7 +55,7 @@ impl Plan {
         plan
     }
 
-    fn draw_environments(faults: Scenario, seed: u64, rand: &mut Rand) -> Self {
+    pub(super) fn draw_environments(faults: Scenario, seed: u64, rand: &mut Rand) -> Self {
         let mut plan = Self::draw(faults, seed);
         let load = &mut plan.load;
         load.environment_ppm = rand.range(150_000, 400_000);

@@ -24,6 +24,9 @@ pub struct HistoryKnobs {
     pub damage_ppm: u64,
     /// Whether an operator shortens the history, and turns it off and on.
     pub changes_retention: bool,
+    /// Whether the questions are about periods instead of moments.
+    #[serde(default)]
+    pub asks_about_periods: bool,
 }
 
 impl Plan {
@@ -38,14 +41,49 @@ impl Plan {
             plan.load.work_ppm = 300_000;
             plan.host.limits.queue_items = Some(8);
         }
+        plan.keep_history(HistoryKnobs::draw(&mut rand));
+        plan
+    }
+
+    /// The same with clients that close locks. Only `Rights` has users.
+    pub(super) fn with_closures(seed: u64) -> Self {
+        let mut rand = Rand::stream(seed, "closures");
+        let faults = FAULTS.get(rand.index(FAULTS.len() + 3));
+        let mut plan =
+            Self::draw_environments(*faults.unwrap_or(&Scenario::Rights), seed, &mut rand);
+        plan.use_frequent_snapshots();
+        plan.load.pool_ppm = rand.range(200_000, 400_000);
+        plan.load.delay_ppm = 300_000;
+        plan.load.sets_two_taints = true;
+        plan.load.passes_gates = true;
+        // The refusals at many locks do not fit into the rows of a minute.
+        plan.load.keys = if rand.chance(200_000) {
+            60
+        } else {
+            rand.range(3, 6) as usize
+        };
+        plan.keep_history(HistoryKnobs {
+            asks_about_periods: true,
+            ..HistoryKnobs::draw(&mut rand)
+        });
+        plan
+    }
+
+    const fn keep_history(&mut self, knobs: HistoryKnobs) {
         // No event tells the checkers when a later entry frees the locks of a closed session.
-        plan.host.limits.expiry_batch = None;
+        self.host.limits.expiry_batch = None;
+        self.host.history = Some(knobs);
+    }
+}
+
+impl HistoryKnobs {
+    fn draw(rand: &mut Rand) -> Self {
         let is_faulty = u64::from(rand.chance(500_000));
-        plan.host.history = Some(HistoryKnobs {
+        Self {
             drop_ppm: is_faulty * rand.log_uniform(2_000, 100_000),
             damage_ppm: is_faulty * 300_000,
             changes_retention: rand.chance(200_000),
-        });
-        plan
+            asks_about_periods: false,
+        }
     }
 }

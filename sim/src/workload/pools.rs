@@ -3,7 +3,7 @@
 use super::operation::{Op, OpKind};
 use super::{Client, ClientContext};
 use crate::check::log_replay::{POOL_LABEL, PoolAnswer};
-use tenure_core::base::ids::Slot;
+use tenure_core::base::ids::{Fence, Slot};
 use tenure_core::base::limits::LEASE_MS_MAX;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
@@ -45,8 +45,18 @@ impl Client {
             }
             22..28 => self.edit_prefix_taints(scene),
             28..60 if self.knobs.work_ppm > 0 => self.use_overridden_rate(scene),
+            85.. if self.knobs.passes_gates => self.pass_gate(scene),
             _ => self.search_pool(scene),
         }
+    }
+
+    fn pass_gate(&mut self, scene: &mut ClientContext<'_>) {
+        let request = ClientRequest::Pass {
+            key: self.random_lock_key(),
+            fence: Some(Fence::new(self.rand.range(1, 9))),
+        };
+        let name = RetryIdentity::Key(self.next_request_id());
+        self.start_operation(OpKind::Write, name, request, scene);
     }
 
     fn search_pool(&mut self, scene: &mut ClientContext<'_>) {

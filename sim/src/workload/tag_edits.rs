@@ -59,6 +59,7 @@ impl Client {
             0 => TagEdit::taints(key, tags(&[NIGHT])),
             1 => TagEdit::taints(key, tags(&[FREEZE])),
             2 => removing(TagEdit::taints(key, Tags::NONE), &[FREEZE.0]),
+            3 if self.knobs.sets_two_taints => TagEdit::taints(key, tags(&[FREEZE, NIGHT])),
             _ => removing(TagEdit::taints(key, Tags::NONE), &[FREEZE.0, NIGHT.0]),
         };
         self.start_edit(edit, as_operator, scene);

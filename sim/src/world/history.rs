@@ -1,5 +1,6 @@
 //! The history on each server's disk: the real store on files in memory, used as the host uses it.
 
+mod periods;
 mod questions;
 
 pub(super) use questions::PendingSearch;
@@ -14,6 +15,7 @@ use crate::run::coverage::Mark;
 use crate::scenario::{HistoryKnobs, MS};
 use crate::server::CLUSTER;
 use crate::workload::ZONE;
+use periods::PeriodQuestion;
 use questions::Question;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,6 +38,7 @@ pub(super) struct Histories {
     servers: Vec<ServerHistory>,
     /// The questions that wait for a node.
     questions: BTreeMap<Tag, Question>,
+    period_questions: BTreeMap<Tag, PeriodQuestion>,
     rand: Rand,
 }
 
@@ -58,6 +61,7 @@ impl Histories {
         Self {
             servers: (0..servers).map(|_| ServerHistory::default()).collect(),
             questions: BTreeMap::new(),
+            period_questions: BTreeMap::new(),
             rand: Rand::stream(seed, "history"),
         }
     }

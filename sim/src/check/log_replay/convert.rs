@@ -89,6 +89,7 @@ impl LogReplay {
             let grant_id = (grant.zone, grant.fence);
             self.lease_ends.on_lease_set(grant_id, ms, errors);
         }
+        self.past.on_replaced(old, grant.fence);
         beliefs.on_upgraded(grant_id, grant.fence);
         beliefs.on_granted(errors.now, grant, errors);
     }

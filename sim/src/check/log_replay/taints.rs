@@ -52,7 +52,7 @@ impl Taints {
 }
 
 /// Whether `tainted` is this lock, or one of its prefixes.
-fn applies_to(tainted: &Key, lock: &Key) -> bool {
+pub(super) fn applies_to(tainted: &Key, lock: &Key) -> bool {
     match tainted.path_prefix() {
         Some(prefix) => lock.path().is_some_and(|path| path.starts_with(&prefix)),
         None => tainted == lock,
@@ -99,6 +99,12 @@ impl TaintLedger {
         self.current.obstacle(zone, lock, tolerated).is_none()
     }
 
+    /// The locks and prefixes of a zone that have taints.
+    pub(super) fn in_zone(&self, zone: ZoneId) -> impl Iterator<Item = (&Key, &Tags)> {
+        let all = self.current.0.iter();
+        all.filter_map(move |((of, key), taints)| (*of == zone).then_some((key, taints)))
+    }
+
     fn hold_back(&mut self, ticket: TicketId, slot: Slot) {
         let known = self.claims.get(&ticket);
         let claim = AffectedClaim {
@@ -136,6 +142,7 @@ impl LogReplay {
             && !self.dedup.has_final_answer(command)
         {
             self.taints.apply(command);
+            self.record_past_taints(&command.principal);
             self.taints.changed_at = self.applied_slot().next();
             let waiting: Vec<TicketId> = self.tickets.keys().copied().collect();
             for ticket in waiting {

@@ -1,24 +1,28 @@
 //! Who waited for locks at a time of day, according to the answers in the log, and whether servers say the
 //! same.
 
-use super::LogReplay;
+use super::intervals::millis_within;
+use super::{LogReplay, Selection};
 use crate::check::Violations;
 use crate::workload::ZONE;
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 use tenure_core::base::ids::{Slot, TicketId};
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::claim_outcome::Outcome;
 use tenure_core::protocol::command::{Command, CommandId, Operation};
+use tenure_core::protocol::key::KeyKind;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::query::Scope;
+use tenure_history::Period;
 
 /// Each ticket with the outcomes of its waits that have ended.
 pub type Waiters = BTreeMap<TicketId, Vec<Outcome>>;
 
 /// All waits of the log.
 #[derive(Debug, Default)]
-pub(super) struct PastWaits {
+pub(in crate::check::log_replay) struct PastWaits {
     began: BTreeMap<TicketId, WaitStart>,
     ended: BTreeMap<TicketId, (Slot, Answer)>,
 }
@@ -81,6 +85,31 @@ impl PastWaits {
 }
 
 impl LogReplay {
+    /// The time that claims waited. It is a range if a claim may have waited only for other locks.
+    pub(super) fn waited_millis(
+        &self,
+        selection: &Selection,
+        period: Period,
+    ) -> RangeInclusive<u64> {
+        let mut least = 0;
+        let mut most = 0;
+        for (ticket, start) in &self.past_waits.began {
+            let end = self.past_waits.ended.get(ticket);
+            let end = end.map_or(TimeOfDay::MAX, |(slot, _)| self.entry_times.time_of(*slot));
+            let millis = millis_within(self.entry_times.time_of(start.slot)..end, period);
+            let awaited = start
+                .parts
+                .iter()
+                .filter(|it| it.key.kind() != KeyKind::Workers);
+            let selected = awaited.filter(|it| selection.contains(&it.key)).count();
+            if selected > 0 {
+                most += millis;
+                least += millis * u64::from(start.waits_for_all || selected == start.parts.count());
+            }
+        }
+        least..=most
+    }
+
     /// A server has named the claims that waited for some locks at a time. They must be those of the log,
     /// or some of them if the server says that its answer is incomplete.
     pub fn check_past_waiters(

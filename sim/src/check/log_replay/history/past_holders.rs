@@ -22,9 +22,9 @@ pub const WALL_CLOCK_ERROR_MAX: Duration = Duration::from_millis(300);
 /// The drift that a leader does not log, and that of a host's clock during a run.
 const DRIFT_MAX: Duration = Duration::from_millis(200);
 
-/// The right time of day at a moment of a run.
+/// The right time of day at a moment of a run. A new minute begins after 7 s, amid the faults.
 pub fn true_time_of_day(now: Nanos) -> TimeOfDay {
-    TimeOfDay::from_millis(1_800_000_000_000).plus(Duration::from_nanos(now))
+    TimeOfDay::from_millis(1_800_000_053_000).plus(Duration::from_nanos(now))
 }
 
 /// Each lock with each of its holders.
@@ -54,13 +54,7 @@ impl EntryTimes {
     }
 
     /// Dates the next entry, and checks the result against the true time of its proposal.
-    pub(super) fn on_chosen(
-        &mut self,
-        slot: Slot,
-        entry: &Entry,
-        level: Level,
-        errors: &mut Violations,
-    ) {
+    pub fn on_chosen(&mut self, slot: Slot, entry: &Entry, level: Level, errors: &mut Violations) {
         if !self.is_enabled {
             return;
         }
