@@ -2,6 +2,7 @@
 
 pub mod answer;
 pub mod claim_outcome;
+pub mod closure;
 pub mod command;
 pub mod history_record;
 pub mod key;

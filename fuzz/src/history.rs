@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{HistoryBatch, LogPoint, LogSpan, RecordReader};
-use tenure_core::query::{GrantPage, Scope, WaitPage};
+use tenure_core::query::{GrantPage, LiveClaims, Scope, WaitPage};
 use tenure_history::{EventSearch, Extract, Files, Filter, MemoryFiles, Period, Store};
 
 /// The bytes of a frame's length and checksum.
@@ -123,7 +123,13 @@ fn search(store: &Store) -> (GrantPage, bool) {
     view.find_events(&one, events);
     view.find_waits(&all, period, WaitPage::new(TicketId::default(), 100));
     let to = END.time;
-    view.statistics(&all, Period { to, ..period }, 4, &WaitPage::default());
+    view.statistics(
+        &all,
+        Period { to, ..period },
+        4,
+        &LiveClaims::default(),
+        TimeOfDay::MAX,
+    );
     (grants, is_complete)
 }
 

@@ -16,7 +16,7 @@ use tenure_core::protocol::history_record::{
     Claim, HistoryBatch, HistoryEvent, HistoryRecord, LogPoint, LogSpan, RecordedLockEvent,
 };
 use tenure_core::protocol::key::{Key, encode_path_prefix};
-use tenure_core::query::{GrantPage, LockEventKind, Scope, WaitPage};
+use tenure_core::query::{GrantPage, LiveClaims, LockEventKind, Scope, WaitPage};
 use tenure_history::{DiskFiles, EventSearch, Filter, Period, Store, ZoneView};
 
 const BYTES: u64 = 1 << 30;
@@ -62,6 +62,7 @@ fn append_event(records: &mut Vec<u8>, kind: LockEventKind, slot: u64, began: u6
         lock: lock.as_bytes(),
         holder: &format!("runner-{}", began % 200).into_bytes(),
         user: b"ci",
+        owner: b"",
         by: b"",
         reason: b"",
     };
@@ -169,7 +170,7 @@ fn measure_questions(store: &Store, grants: u64) {
             from: point(0).time,
             to: point(grants).time,
         };
-        view.statistics(filter, period, 60, &WaitPage::default())
+        view.statistics(filter, period, 60, &LiveClaims::default(), TimeOfDay::MAX)
             .grants as usize
     };
     let prefix = || Scope::Locks {

@@ -15,7 +15,7 @@
 //! | `format` | blocks, their summaries and filters; checksums |
 //! | `zone_log` | the segments and gaps of one zone |
 //! | `view` | reads the history of a zone as it was at one moment |
-//! | `search` | events, grants, waits, statistics, and extracts for other servers |
+//! | `search` | events, grants, waits, closures, statistics, and extracts for other servers |
 //! | `store` | appends, commits, fills gaps, and deletes what is too old or too much |
 //! | `threads` | runs a store and its searches, with the feature of this name |
 
@@ -35,7 +35,10 @@ pub use search::deletion::estimate_deleted_events;
 pub use search::events::{EventCursor, EventSearch, FoundEvents};
 pub use search::extract::Extract;
 pub use search::filter::{Filter, Period};
-pub use search::statistics::{ItemCounts, LockWaits, Percentiles, Statistics, Step};
+pub use search::statistics::{
+    IntervalTotals, ItemCounts, LockWaits, Overlap, Percentiles, RefusalGroup, Refusals,
+    Statistics, Step,
+};
 pub use store::{OpenError, Store};
 #[cfg(feature = "threads")]
 pub use threads::{History, HistoryThread, Unavailable};

@@ -2,6 +2,7 @@
 //! its answer and one segment's block heads.
 
 mod claim_end;
+pub(crate) mod closures;
 pub(crate) mod deletion;
 pub(crate) mod events;
 pub(crate) mod extract;

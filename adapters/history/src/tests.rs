@@ -14,9 +14,10 @@ use tenure_core::protocol::history_record::{
     RecordedLockEvent,
 };
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{GrantPage, GrantPeriod, LockEventKind, Scope, WaitPage};
+use tenure_core::query::{GrantPage, GrantPeriod, LiveClaims, LockEventKind, Scope, WaitPage};
 
 mod faults;
+mod overlap;
 mod retention;
 mod searches;
 mod shares;
@@ -83,6 +84,7 @@ fn lock_record<'a>(
         lock: lock.as_bytes(),
         holder: b"worker-7@build-host",
         user: b"ci",
+        owner: b"",
         by: b"",
         reason: b"",
     }

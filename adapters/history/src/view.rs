@@ -55,6 +55,26 @@ pub(crate) trait BlockVisitor {
     fn visit(&mut self, summary: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()>;
 }
 
+/// Takes each record of the blocks whose summaries it wants.
+struct RecordVisitor<W, V> {
+    wants: W,
+    visit: V,
+}
+
+impl<W: Fn(&Summary) -> bool, V: FnMut(&HistoryRecord<'_>)> BlockVisitor for RecordVisitor<W, V> {
+    fn wants(&self, summary: &Summary) -> bool {
+        (self.wants)(summary)
+    }
+
+    fn visit(&mut self, _: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
+        records
+            .into_iter()
+            .flatten()
+            .for_each(|it| (self.visit)(&it));
+        ControlFlow::Continue(())
+    }
+}
+
 /// The order in which blocks are visited, and the lock that they must have.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ScanPlan<'a> {
@@ -216,6 +236,16 @@ impl ZoneView {
                 None => ControlFlow::Continue(()),
             },
         });
+    }
+
+    /// Calls `visit` for each record of the blocks whose summaries it `wants`.
+    pub(crate) fn scan_records(
+        &mut self,
+        plan: ScanPlan<'_>,
+        wants: impl Fn(&Summary) -> bool,
+        visit: impl FnMut(&HistoryRecord<'_>),
+    ) {
+        self.scan(plan, &mut RecordVisitor { wants, visit });
     }
 
     pub(crate) fn scan_segment(

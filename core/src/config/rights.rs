@@ -7,7 +7,9 @@
 use super::ChangeConflict;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
-use crate::base::lock_name_pairs::{QUEUE_NAME, RawPair, is_prefix_key_under};
+use crate::base::lock_name_pairs::{
+    PATH_START, QUEUE_NAME, RawPair, escaped_path_prefix, is_prefix_key_under,
+};
 use crate::base::time::ClusterTime;
 use crate::base::value_parsers::normalize_keyword;
 use alloc::string::String;
@@ -160,6 +162,16 @@ impl Locks {
                     && (self.has_pair_named(queue) || RawPair::find(lock, queue).is_none())
             }
         }
+    }
+
+    /// Like [`Self::contains`], and also true for the key of a prefix of its paths.
+    fn is_affected_by(&self, lock: &[u8]) -> bool {
+        let path = match self {
+            Self::Under(key) | Self::One(key) => key.strip_prefix(PATH_START),
+            Self::All | Self::With(_) => None,
+        };
+        let both = path.zip(escaped_path_prefix(lock));
+        self.contains(lock) || both.is_some_and(|(path, prefix)| path.starts_with(prefix))
     }
 
     /// Whether the pattern has a pair with this name.

@@ -39,6 +39,8 @@ impl Machine {
                     .and_then(|open| self.execute_acquire(origin, command, &open, from, events));
                 if let Ok((_, Some(RequestOutcome::Waiting(ticket)))) = done {
                     self.record_tolerations(ticket, acquire);
+                } else if let Err(refusal) = &done {
+                    self.count_refused_claim(command, acquire, from, refusal);
                 }
                 return done.unwrap_or_else(refused);
             }
@@ -61,7 +63,9 @@ impl Machine {
             Operation::Transfer { key, fence, to } => {
                 self.transfer_grant(zone, key, *fence, *to, events)
             }
-            Operation::Cancel { ticket } => self.cancel_ticket(command, *ticket, from, events),
+            Operation::Cancel { ticket } | Operation::SkipWait { ticket, .. } => {
+                self.cancel_ticket(command, *ticket, from, events)
+            }
             Operation::Withdraw { claim } => self.withdraw_claim(command, *claim, events),
             Operation::Confirm { ticket } => {
                 self.confirm_offer((zone, *ticket), command.command_id, events)
@@ -105,7 +109,9 @@ impl Machine {
                 self.check_prefix_quota(zone, &write)
                     .and_then(|()| self.write_metadata(origin, command, &write, events))
             }
-            Operation::Pass { key, fence } => self.check_and_raise_fence_gate(zone, key, *fence),
+            Operation::Pass { key, fence } => self
+                .check_and_raise_fence_gate(zone, key, *fence)
+                .inspect_err(|refusal| self.count_refused_pass(command, key, refusal)),
             Operation::SetLimit { name, group, max } => self
                 .plan_set_limit(zone, name, group, *max, None)
                 .and_then(|limit| self.set_limit(command, limit, events)),
@@ -183,7 +189,7 @@ impl Machine {
             Operation::Renew { key, fence, .. } => {
                 no_grants_lost(self.plan_renewal(zone, key, *fence)?)
             }
-            Operation::Cancel { ticket } => {
+            Operation::Cancel { ticket } | Operation::SkipWait { ticket, .. } => {
                 no_grants_lost(self.require_cancellable_ticket(zone, *ticket, session)?)
             }
             Operation::Withdraw { claim } => Vec::from_iter(self.plan_withdrawal(zone, *claim)?),
@@ -191,15 +197,15 @@ impl Machine {
                 no_grants_lost(self.plan_open_session(command, identifier)?)
             }
             Operation::Resize { key, .. } => no_grants_lost(self.require_permit_lock(zone, key)?),
-            Operation::EditTags(edit) => no_grants_lost(self.plan_tag_edit(origin, zone, edit)?),
+            Operation::EditTags(edit) => no_grants_lost(self.plan_tag_edit(origin, command, edit)?),
             Operation::Write(write) => {
                 self.check_writes_no_prefix(write)?;
-                no_grants_lost(self.plan_metadata_write(origin, zone, write)?)
+                no_grants_lost(self.plan_metadata_write(origin, command, write)?)
             }
             Operation::TaintPrefix { prefix, taints } => {
                 let write = Write::of_prefix_taints(prefix, taints);
                 self.check_prefix_quota(zone, &write)?;
-                no_grants_lost(self.plan_metadata_write(origin, zone, &write)?)
+                no_grants_lost(self.plan_metadata_write(origin, command, &write)?)
             }
             Operation::Pass { key, fence } => {
                 no_grants_lost(self.plan_fence_gate_update(zone, key, *fence)?)

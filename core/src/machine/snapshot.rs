@@ -40,6 +40,7 @@ pub(super) mod answer_codec;
 mod channel_search_state;
 pub(super) mod from_backup;
 mod global_state;
+mod history_state;
 mod limit_reviews;
 mod limits_and_items;
 mod lock_records;

@@ -43,6 +43,8 @@ pub enum Outcome {
     Done,
     /// The worker reported that its attempt failed.
     Failed,
+    /// A grant that had only permits of rates has expired. It needed no release.
+    Used,
 }
 
 /// What the history knows of an event of a lock from the fourth level on.
@@ -115,6 +117,7 @@ impl Outcome {
             Self::Killed => "killed",
             Self::Done => "done",
             Self::Failed => "failed",
+            Self::Used => "used",
         }
     }
 

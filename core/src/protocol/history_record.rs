@@ -5,6 +5,7 @@
 //! is left to the compression. Stored formats never change: the tests below have golden bytes.
 
 use super::claim_outcome::{EventDetails, Outcome};
+use super::closure::{RecordedClosure, RecordedRefusals};
 use super::command::Mode;
 use super::lock_event::{EventId, LockEventKind};
 use crate::base::ids::{Fence, ItemId, Slot, TicketId, ZoneId};
@@ -14,6 +15,9 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::time::Duration;
 use serde::{Deserialize, Serialize, Serializer};
+
+/// Announces an owner's name before a record. No record begins with it, since no entry has slot zero.
+const OWNER_MARK: u8 = 0;
 
 /// One event in the history. All servers record the same ones, in the same order.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
@@ -34,6 +38,9 @@ pub struct HistoryRecord<'a> {
     /// The authenticated user of the claim or the change. Empty if there is none.
     #[serde(serialize_with = "serialize_bytes")]
     pub user: &'a [u8],
+    /// The owner of the claim, from the fifth level on. Empty if there is none.
+    #[serde(skip)]
+    pub owner: &'a [u8],
     /// The name of the operator who caused the event.
     #[serde(serialize_with = "serialize_bytes")]
     pub by: &'a [u8],
@@ -61,6 +68,10 @@ pub enum HistoryEvent {
     LimitChanged,
     /// The shared configuration was changed.
     Configured,
+    /// A lock or a prefix was closed until this time.
+    Closed(RecordedClosure),
+    /// Requests were refused, at some time before this one.
+    Refused(RecordedRefusals),
 }
 
 // The order of the variants is their number on disk: add at the end only.
@@ -73,6 +84,9 @@ enum StoredEvent {
     Configured,
     /// Servers before 0.3 cannot read this, so it is written from the fourth level on.
     LockWithDetails(RecordedLockEvent, EventDetails),
+    /// This and the next are written from the fifth level on.
+    Closed(RecordedClosure),
+    Refused(RecordedRefusals),
 }
 
 /// The numbers of an event of a lock.
@@ -158,33 +172,55 @@ fn serialize_bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, 
 }
 
 impl HistoryRecord<'_> {
+    /// A record without texts.
+    pub const fn new(slot: Slot, time: TimeOfDay, event: HistoryEvent) -> Self {
+        Self {
+            slot,
+            time,
+            event,
+            lock: &[],
+            holder: &[],
+            user: &[],
+            owner: &[],
+            by: &[],
+            reason: &[],
+        }
+    }
+
     /// Appends the encoded record to `records`.
     pub fn append_to(&self, records: &mut Vec<u8>) {
-        let written = postcard::serialize_with_flavor(self, VecAppender(records));
+        let to = VecAppender(records);
+        let written = match self.owner {
+            [] => postcard::serialize_with_flavor(self, to),
+            owner => postcard::serialize_with_flavor(&(OWNER_MARK, owner, self), to),
+        };
         assert!(written.is_ok(), "numbers and bytes can always be encoded");
     }
 
     /// The position of an event of a lock. Other events have none.
-    pub const fn position(&self) -> Option<EventId> {
-        match self.event {
-            HistoryEvent::Lock(RecordedLockEvent { number, .. }) => Some(EventId {
-                slot: self.slot,
-                number,
-            }),
-            HistoryEvent::Item { .. } | HistoryEvent::LimitChanged | HistoryEvent::Configured => {
-                None
-            }
-        }
+    pub fn position(&self) -> Option<EventId> {
+        Some(EventId {
+            slot: self.slot,
+            number: self.lock_event()?.number,
+        })
     }
 
     /// The event of a lock, if the record is one.
     pub const fn lock_event(&self) -> Option<RecordedLockEvent> {
-        match self.event {
-            HistoryEvent::Lock(event) => Some(event),
-            HistoryEvent::Item { .. } | HistoryEvent::LimitChanged | HistoryEvent::Configured => {
-                None
-            }
-        }
+        let HistoryEvent::Lock(event) = self.event else {
+            return None;
+        };
+        Some(event)
+    }
+
+    /// The start of the closure or of the refusals that the record is about, if it is.
+    pub const fn closure_or_refusal_start(&self) -> Option<TimeOfDay> {
+        let (HistoryEvent::Closed(RecordedClosure { began, .. })
+        | HistoryEvent::Refused(RecordedRefusals { first: began, .. })) = self.event
+        else {
+            return None;
+        };
+        Some(began)
     }
 
     /// The fence and the start of the grant that this record ends, if it ends one.
@@ -205,11 +241,10 @@ impl HistoryRecord<'_> {
 
     /// The item that the record is about, or that its grant has.
     pub fn item(&self) -> Option<ItemId> {
-        match self.event {
-            HistoryEvent::Lock(event) => event.details.attempt.map(|it| it.item),
-            HistoryEvent::Item { item, .. } => Some(item),
-            HistoryEvent::LimitChanged | HistoryEvent::Configured => None,
+        if let HistoryEvent::Item { item, .. } = self.event {
+            return Some(item);
         }
+        Some(self.lock_event()?.details.attempt?.item)
     }
 }
 
@@ -232,6 +267,8 @@ impl From<HistoryEvent> for StoredEvent {
             } => Self::Item(kind, item, queue_len),
             HistoryEvent::LimitChanged => Self::LimitChanged,
             HistoryEvent::Configured => Self::Configured,
+            HistoryEvent::Closed(closure) => Self::Closed(closure),
+            HistoryEvent::Refused(refusals) => Self::Refused(refusals),
         }
     }
 }
@@ -250,6 +287,8 @@ impl From<StoredEvent> for HistoryEvent {
             },
             StoredEvent::LimitChanged => Self::LimitChanged,
             StoredEvent::Configured => Self::Configured,
+            StoredEvent::Closed(closure) => Self::Closed(closure),
+            StoredEvent::Refused(refusals) => Self::Refused(refusals),
         }
     }
 }
@@ -300,9 +339,15 @@ impl<'a> Iterator for RecordReader<'a> {
     type Item = HistoryRecord<'a>;
 
     fn next(&mut self) -> Option<HistoryRecord<'a>> {
-        let (record, rest) = postcard::take_from_bytes(self.0).ok()?;
-        self.0 = rest;
-        Some(record)
+        let mut from = postcard::Deserializer::from_bytes(self.0);
+        let mut owner: &[u8] = &[];
+        if self.0.first() == Some(&OWNER_MARK) {
+            u8::deserialize(&mut from).ok()?;
+            owner = Deserialize::deserialize(&mut from).ok()?;
+        }
+        let record = HistoryRecord::deserialize(&mut from).ok()?;
+        self.0 = from.finalize().ok()?;
+        Some(HistoryRecord { owner, ..record })
     }
 }
 
@@ -338,6 +383,8 @@ impl HistoryEvent {
             },
             Self::LimitChanged => "limit_changed",
             Self::Configured => "configured",
+            Self::Closed(_) => "closed",
+            Self::Refused(_) => "refused",
         }
     }
 }
@@ -358,6 +405,7 @@ impl LogSpan {
 mod tests {
     use super::*;
     use crate::protocol::claim_outcome::Attempt;
+    use crate::protocol::closure::{ClosureKind, RefusalKind};
 
     fn record(event: HistoryEvent) -> HistoryRecord<'static> {
         HistoryRecord {
@@ -367,8 +415,40 @@ mod tests {
             lock: b"l",
             holder: b"h",
             user: b"u",
+            owner: b"",
             by: b"b",
             reason: b"",
+        }
+    }
+
+    #[test]
+    fn records_of_the_fifth_level_keep_their_bytes() {
+        let closed = HistoryEvent::Closed(RecordedClosure {
+            kind: ClosureKind::LockDelay,
+            fence: Fence::new(9),
+            began: TimeOfDay::from_millis(70),
+        });
+        let refused = HistoryEvent::Refused(RecordedRefusals {
+            kind: RefusalKind::Limited,
+            count: 23,
+            first: TimeOfDay::from_millis(70),
+            last: TimeOfDay::from_millis(80),
+        });
+        for (event, bytes) in [(closed, &[5, 2, 9, 70][..]), (refused, &[6, 1, 23, 70, 80])] {
+            let owned = HistoryRecord {
+                owner: b"o",
+                ..record(event)
+            };
+            let whole = [
+                b"\x00\x01o\xac\x02\xe8\x07",
+                bytes,
+                b"\x01l\x01h\x01u\x01b\x00",
+            ]
+            .concat();
+            let mut written = Vec::new();
+            owned.append_to(&mut written);
+            assert_eq!(written, whole);
+            assert_eq!(Vec::from_iter(RecordReader::new(&whole)), [owned]);
         }
     }
 

@@ -1,8 +1,11 @@
 //! Selects claims of the history, both those that go on and those on disk.
 
 use crate::base::ids::{Fence, ItemId};
+use crate::protocol::history_record::HistoryRecord;
+use crate::protocol::key::Key;
 use crate::protocol::limit_group_pattern::Group;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 /// Conditions on a claim. All that are given must hold.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -17,6 +20,8 @@ pub struct ClaimFilter {
     pub item: Option<ItemId>,
     /// The group of a limit that counts it.
     pub limit: Option<Group>,
+    /// The locks of a pool, in order. It must be for one of them.
+    pub pool: Option<Vec<Key>>,
 }
 
 /// One lock of a claim, as a [`ClaimFilter`] sees it.
@@ -32,6 +37,18 @@ pub struct FilteredClaim<'a> {
     pub fence: Option<Fence>,
     /// The item, if it has one.
     pub item: Option<ItemId>,
+}
+
+impl<'a> From<&HistoryRecord<'a>> for FilteredClaim<'a> {
+    fn from(record: &HistoryRecord<'a>) -> Self {
+        Self {
+            lock: record.lock,
+            holder: record.holder,
+            user: record.user,
+            fence: record.lock_event().and_then(|it| it.claim.fence()),
+            item: record.item(),
+        }
+    }
 }
 
 impl ClaimFilter {
@@ -51,17 +68,25 @@ impl ClaimFilter {
                 .limit
                 .as_ref()
                 .is_none_or(|group| group.counts_claims_for(claim.lock))
+            && (self.pool.as_ref()).is_none_or(|pool| {
+                pool.binary_search_by_key(&claim.lock, Key::as_bytes)
+                    .is_ok()
+            })
     }
 
     /// How often [`Self::matches`] reads the key and the names of a claim at most.
     pub(super) fn pass_count(&self) -> usize {
         let of_limit = self.limit.as_ref().map_or(0, |_| LIMIT_PASSES);
-        1 + of_limit + self.holder.as_ref().map_or(0, String::len)
+        let of_pool = self.pool.as_ref().map_or(0, |_| POOL_PASSES);
+        1 + of_limit + of_pool + self.holder.as_ref().map_or(0, String::len)
     }
 }
 
 /// A group has up to this many pairs, each of which is sought in the key.
 const LIMIT_PASSES: usize = crate::base::limits::CLAIM_KEYS_MAX;
+
+/// The steps of a binary search in the largest pool.
+const POOL_PASSES: usize = 14;
 
 /// Any user may act as `user+other`, so that must not hide what it does.
 fn is_same_user(name: &[u8], user: &str) -> bool {

@@ -28,6 +28,8 @@ pub struct GrantPeriod {
     pub holder: Bytes,
     /// The authenticated user. Empty if there is none.
     pub user: Bytes,
+    /// The owner's name. Empty if there is none.
+    pub owner: Bytes,
     /// When it was granted.
     pub began: TimeOfDay,
     /// How long the claim waited before, if the history still has that event.
@@ -47,6 +49,8 @@ pub struct WaitPeriod {
     pub holder: Bytes,
     /// The authenticated user. Empty if there is none.
     pub user: Bytes,
+    /// The owner's name. Empty if there is none.
+    pub owner: Bytes,
     /// When the claim began to wait.
     pub began: TimeOfDay,
 }
@@ -83,7 +87,7 @@ pub trait ClaimPeriod {
 }
 
 /// The claims with the lowest numbers above a cursor, among those that were added.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Eq, PartialEq)]
 pub struct ClaimPage<Id, Period> {
     after: Id,
     limit: usize,
@@ -129,13 +133,20 @@ impl ClaimPeriod for WaitPeriod {
             let is_skipped = wait
                 .end
                 .as_ref()
-                .is_some_and(|it| it.outcome == Outcome::Skipped);
+                .is_some_and(|it| it.outcome == Outcome::Skipped && it.cause.is_none());
             let has_returned =
                 is_skipped && self.locks.get(&key).is_some_and(|it| it.end.is_none());
             if !has_returned {
                 self.locks.insert(key, wait);
             }
         }
+    }
+}
+
+impl<Id: Copy + Default + Ord, Period: ClaimPeriod> Default for ClaimPage<Id, Period> {
+    /// An empty first page of the largest size.
+    fn default() -> Self {
+        Self::new(Id::default(), HISTORY_PAGE_MAX)
     }
 }
 

@@ -1,6 +1,6 @@
 //! A query that visits many records, and continues in later slices.
 
-use super::history_query::{LiveGrantSearch, LiveWaitSearch};
+use super::history_query::LiveClaimSearch;
 use super::page_search::PageSearch;
 use super::pool_search::PoolScan;
 use crate::base::ids::{Fence, SessionId, ZoneId};
@@ -10,6 +10,7 @@ use crate::machine::limit::LimitUsageScan;
 use crate::machine::work_queue::ChannelScan;
 use crate::machine::{DryRun, EventSearch, HolderSearches, Machine, ReadBudget};
 use crate::protocol::command::Command;
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::Poll;
@@ -37,8 +38,7 @@ pub(crate) struct QueryProgress {
     /// A page of limits whose use is being counted, and whether more follow.
     pub(super) limits: Option<(LimitUsageScan, bool)>,
     pub(super) events: Option<EventSearch>,
-    pub(super) live_grants: Option<LiveGrantSearch>,
-    pub(super) live_waits: Option<LiveWaitSearch>,
+    pub(super) live_claims: Option<Box<LiveClaimSearch>>,
     pub(super) holders: HolderSearches,
     pub(super) pool: PoolScan,
     channels: Option<ChannelScan>,

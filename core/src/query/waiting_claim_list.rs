@@ -108,13 +108,17 @@ impl<'a> RowSource for TicketRows<'a> {
         // The holders of a limit may have other pairs than the claim.
         view.by
             .retain(|by| reader.visible.contains(by.key.as_bytes()));
+        view.tainted_locks
+            .retain(|key| reader.visible.contains(key.as_bytes()));
         Some(view)
     }
 
     fn text_bytes(view: &BlockedView) -> usize {
         let by = view.by.iter();
-        let by = by.map(|one| one.key.as_bytes().len() + one.holder.len());
-        waiting_text_bytes(&view.claim) + by.sum::<usize>()
+        let by =
+            by.map(|it| it.key.as_bytes().len() + it.holder.len() + it.user.len() + it.owner.len());
+        let tainted = view.tainted_locks.iter().map(|key| key.as_bytes().len());
+        waiting_text_bytes(&view.claim) + by.chain(tainted).sum::<usize>()
     }
 }
 

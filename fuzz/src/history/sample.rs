@@ -53,6 +53,7 @@ pub(super) fn records(grant: u64) -> Vec<u8> {
             lock: lock.as_bytes(),
             holder: b"host-7",
             user: b"ci",
+            owner: b"",
             by: b"",
             reason: b"",
         };

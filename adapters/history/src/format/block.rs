@@ -9,6 +9,8 @@ use tenure_core::protocol::history_record::RecordReader;
 
 /// A block ends with the entry that brings its records to this size.
 pub(crate) const BLOCK_BYTES: usize = 64 << 10;
+/// Stands in the filter of a block that has closures or refusals, like the key of a lock.
+pub(crate) const CLOSURE_MARK: &[u8] = &[0];
 /// LZ4 never compresses by a higher factor.
 const COMPRESSION_MAX: u64 = 255;
 
@@ -78,7 +80,9 @@ impl OpenBlock {
             if let Some(own) = EndedWaits::of_record(&record) {
                 self.waits = Some(self.waits.map_or(own, |waits| waits.union(own)));
             }
-            self.lock_hashes.push(hash64(record.lock));
+            let is_marked = record.closure_or_refusal_start().is_some();
+            self.lock_hashes
+                .push(hash64(if is_marked { CLOSURE_MARK } else { record.lock }));
             self.records.extend_from_slice(bytes);
             *reader = ahead;
         }

@@ -11,7 +11,7 @@ use tenure_core::protocol::key::KeyKind;
 pub(crate) struct Summary {
     pub(crate) slots: Bounds<Slot>,
     pub(crate) times: Bounds<TimeOfDay>,
-    /// The grants that the records end, if any.
+    /// The grants that the records end, if any. Closures and refusals count as grants with fence zero.
     pub(crate) ended: Option<EndedGrants>,
     /// The size of the records before compression.
     pub(crate) record_bytes: u64,
@@ -81,10 +81,14 @@ impl<T: Copy + Ord> Bounds<T> {
 impl Summary {
     /// The summary of one record of this size.
     pub(crate) fn of_record(record: &HistoryRecord<'_>, bytes: usize) -> Self {
-        let ended = record.ended_grant().map(|(fence, began)| EndedGrants {
-            fences: Bounds::of(fence),
-            earliest_start: began,
-        });
+        let of_closure = || Some((Fence::default(), record.closure_or_refusal_start()?));
+        let ended = record
+            .ended_grant()
+            .or_else(of_closure)
+            .map(|(fence, began)| EndedGrants {
+                fences: Bounds::of(fence),
+                earliest_start: began,
+            });
         Self {
             slots: Bounds::of(record.slot),
             times: Bounds::of(record.time),
@@ -104,6 +108,11 @@ impl Summary {
             ended: both.or(self.ended).or(other.ended),
             record_bytes: self.record_bytes.saturating_add(other.record_bytes),
         }
+    }
+
+    /// Whether a record ends a grant or a closure that had begun by this time.
+    pub(crate) fn ends_any_begun_by(&self, time: TimeOfDay) -> bool {
+        self.ended.is_some_and(|it| it.earliest_start <= time)
     }
 
     /// The entries from the first record to the last.

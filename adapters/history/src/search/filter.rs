@@ -7,7 +7,7 @@ use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::{OwnedPermittedLocks, PermittedLocks};
 use tenure_core::protocol::history_record::{HistoryEvent, HistoryRecord};
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{ClaimFilter, FilteredClaim, HistoryAccess, Scope};
+use tenure_core::query::{ClaimFilter, HistoryAccess, Scope, selects_closure};
 
 /// The times from `from` to `to`, with both.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -157,26 +157,44 @@ impl Filter {
 
     /// Like [`Self::matches`], but the user must be that of the claim.
     pub(crate) fn matches_claim(&self, record: &HistoryRecord<'_>) -> bool {
-        let claim = FilteredClaim {
-            lock: record.lock,
-            holder: record.holder,
-            user: record.user,
-            fence: record.lock_event().and_then(|it| it.claim.fence()),
-            item: record.item(),
-        };
-        self.claims.matches(claim)
+        self.claims.matches(record.into())
             && match record.event {
                 HistoryEvent::Lock(_) | HistoryEvent::Item { .. } => {
                     self.kinds != RecordKinds::ConfigChanges
                         && self.scope.contains(record.lock)
                         && self.visible.contains(record.lock)
                 }
+                // Released programs expect only the events that they know.
+                HistoryEvent::Closed(_) | HistoryEvent::Refused(_) => false,
                 // Every reader may list the limits.
                 HistoryEvent::LimitChanged => self.kinds == RecordKinds::All,
                 HistoryEvent::Configured => {
                     self.kinds != RecordKinds::Claims && self.may_read_config
                 }
             }
+    }
+
+    /// Whether a record of a closure or of refusals is selected.
+    pub(crate) fn matches_closure(&self, record: &HistoryRecord<'_>) -> bool {
+        selects_closure(
+            &self.scope,
+            &self.claims,
+            |key| self.visible.is_affected_by(key),
+            record,
+        )
+    }
+
+    /// The locks that a closure of `lock` counts for. Unless they are known, a prefix counts as one.
+    pub(crate) fn locks_closed_by<'a>(&'a self, lock: &'a Key) -> &'a [Key] {
+        let covered = self.scope.named_locks_under(&self.claims, lock.as_bytes());
+        covered
+            .filter(|it| !it.is_empty())
+            .unwrap_or(std::slice::from_ref(lock))
+    }
+
+    /// The number of selected locks, if that is a single one or a pool.
+    pub fn lock_count(&self) -> Option<usize> {
+        self.scope.named_locks(&self.claims).map(<[Key]>::len)
     }
 
     /// A scan from the oldest block that skips those without the lock, if one lock is selected.

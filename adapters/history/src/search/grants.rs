@@ -31,12 +31,6 @@ struct StartCollector<'a> {
     first_converted: Option<TimeOfDay>,
 }
 
-/// Applies the changes of mode during a period to the grants of a page.
-struct ConversionCollector<'a> {
-    period: Period,
-    page: &'a mut GrantPage,
-}
-
 impl ZoneView {
     /// Adds the grants that have ended to a `page` that has the live ones. It reads only blocks that
     /// end a grant which is old enough; in the worst case these are all blocks after the period.
@@ -67,10 +61,17 @@ impl ZoneView {
                 from,
                 to: period.from,
             };
-            let page = &mut page;
-            self.scan(
+            let apply_conversion = |record: &HistoryRecord<'_>| {
+                if let Some((fence, event)) = grant_event(record, LockEventKind::Converted)
+                    && record.time <= period.to
+                {
+                    page.set_mode(fence, record.lock, event.mode);
+                }
+            };
+            self.scan_records(
                 filter.scan_plan(),
-                &mut ConversionCollector { period, page },
+                |it| period.overlaps(it),
+                apply_conversion,
             );
         }
         page
@@ -91,6 +92,7 @@ impl EndCollector<'_> {
             locks: [(Key::copied(record.lock), event.mode)].into(),
             holder: Bytes::copy_from_slice(record.holder),
             user: Bytes::copy_from_slice(record.user),
+            owner: Bytes::copy_from_slice(record.owner),
             began,
             waited_ms: None,
             attempt: event.details.attempt,
@@ -144,25 +146,8 @@ impl BlockVisitor for StartCollector<'_> {
     }
 }
 
-impl BlockVisitor for ConversionCollector<'_> {
-    fn wants(&self, summary: &Summary) -> bool {
-        self.period.overlaps(summary)
-    }
-
-    fn visit(&mut self, _: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
-        for record in records.into_iter().flatten() {
-            if let Some((fence, event)) = grant_event(&record, LockEventKind::Converted)
-                && record.time <= self.period.to
-            {
-                self.page.set_mode(fence, record.lock, event.mode);
-            }
-        }
-        ControlFlow::Continue(())
-    }
-}
-
 /// The fence and the numbers of a record, if it is an event of this kind.
-fn grant_event(
+pub(super) fn grant_event(
     record: &HistoryRecord<'_>,
     kind: LockEventKind,
 ) -> Option<(Fence, RecordedLockEvent)> {

@@ -1,11 +1,17 @@
 //! Counts grants, failed waits and items, and measures wait and hold times, for a period and for each of its steps.
 
+use super::closures::to_closure_if_selected;
 use super::events::EventSearch;
 use super::filter::{Filter, Period};
 use crate::format::summary::Summary;
 use crate::view::{BlockVisitor, ScanPlan, ZoneView};
 use durations::Durations;
 pub use durations::Percentiles;
+use later_ends::LaterEnds;
+use overlap::OverlapCounter;
+pub use overlap::{IntervalTotals, Overlap};
+use refusals::RefusalCounter;
+pub use refusals::{RefusalGroup, Refusals};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
@@ -18,10 +24,13 @@ use tenure_core::protocol::history_record::{
     Claim, HistoryEvent, HistoryRecord, ItemEventKind, RecordReader, RecordedLockEvent,
 };
 use tenure_core::protocol::key::{Key, KeyKind};
-use tenure_core::query::{LockEventKind, WaitPage};
-use waiting_claims::{LaterWaits, WaitingClaims};
+use tenure_core::query::{LiveClaims, LockEventKind};
+use waiting_claims::WaitingClaims;
 
 mod durations;
+mod later_ends;
+mod overlap;
+mod refusals;
 mod waiting_claims;
 
 /// The most bytes of records that are read. A period with more loses its beginning.
@@ -64,6 +73,10 @@ pub struct Statistics {
     pub forced: u64,
     /// The locks with the longest waits in total, with or without success, the longest first.
     pub most_waited: Vec<(Key, LockWaits)>,
+    /// The holds, waits and closures of the period, whenever they began or end.
+    pub overlap: Overlap,
+    /// The requests that were refused at once. Similar ones of one minute have the time of the first.
+    pub refusals: Refusals,
     /// The steps, in order.
     pub steps: Vec<Step>,
 }
@@ -105,6 +118,8 @@ pub struct Step {
     pub wait: Option<Percentiles>,
     /// The waits that ended in it without a grant.
     pub failed_waits: u64,
+    /// The requests that were refused at once.
+    pub refused: u64,
     /// The longest wait that ended in it, with or without a grant.
     pub longest_wait_ms: Option<u64>,
     /// The items that were finished.
@@ -131,6 +146,7 @@ struct StepCounts {
     waits: Durations,
     failed_waits: Durations,
     item_waits: Durations,
+    refused: u64,
     done: u64,
     failed_attempts: u64,
     /// The waiting claims, less those that waited at the start of the period.
@@ -145,6 +161,8 @@ struct Counter<'a> {
     failed_waits: Durations,
     item_waits: Durations,
     holds: Durations,
+    overlap: OverlapCounter<'a>,
+    refusals: RefusalCounter,
     steps: Vec<StepCounts>,
     waiting: WaitingClaims,
     by_lock: BTreeMap<Box<[u8]>, LockWaits>,
@@ -160,14 +178,15 @@ struct PeriodShortener {
 }
 
 impl ZoneView {
-    /// The statistics of a period that is divided into at most `steps` steps. `live` has the selected
-    /// claims that still wait.
+    /// The statistics of a period that is divided into at most `steps` steps. `live` has what has
+    /// not ended by `now`.
     pub fn statistics(
         &mut self,
         filter: &Filter,
         period: Period,
         steps: u32,
-        live: &WaitPage,
+        live: &LiveClaims,
+        now: TimeOfDay,
     ) -> Statistics {
         let mut shortener = PeriodShortener { period, bytes: 0 };
         let heads = ScanPlan {
@@ -176,16 +195,22 @@ impl ZoneView {
             ..filter.scan_plan()
         };
         self.scan(heads, &mut shortener);
-        let mut counter = Counter::new(filter, shortener.period, steps);
+        let mut counter = Counter::new(filter, shortener.period, steps, live, now);
         self.scan(filter.scan_plan(), &mut counter);
+        counter.count_closures_and_refusals(self, live);
         let from = shortener.period.from;
-        let mut later = LaterWaits {
+        let mut later = LaterEnds {
+            overlap: &mut counter.overlap,
             filter,
             period: shortener.period,
             tickets: BTreeSet::new(),
         };
         self.scan(filter.scan_plan(), &mut later);
-        let still_waiting = live.claims().iter().filter(|(_, wait)| wait.began < from);
+        let still_waiting = live
+            .waits
+            .claims()
+            .iter()
+            .filter(|(_, wait)| wait.began < from);
         later
             .tickets
             .extend(still_waiting.map(|(ticket, _)| *ticket));
@@ -244,7 +269,13 @@ fn step_maximum(gauge: Option<Gauge>, carried: &mut Option<i64>) -> Option<i64> 
 }
 
 impl<'a> Counter<'a> {
-    fn new(filter: &'a Filter, period: Period, steps: u32) -> Self {
+    fn new(
+        filter: &'a Filter,
+        period: Period,
+        steps: u32,
+        live: &LiveClaims,
+        now: TimeOfDay,
+    ) -> Self {
         let ms = (period
             .to
             .as_millis()
@@ -268,12 +299,16 @@ impl<'a> Counter<'a> {
                 expired: 0,
                 forced: 0,
                 most_waited: Vec::new(),
+                overlap: Overlap::default(),
+                refusals: Refusals::default(),
                 steps: Vec::new(),
             },
             waits: Durations::default(),
             failed_waits: Durations::default(),
             item_waits: Durations::default(),
             holds: Durations::default(),
+            overlap: OverlapCounter::new(filter, period, live, now),
+            refusals: RefusalCounter::default(),
             steps: vec![StepCounts::default(); ms.div_ceil(step_ms) as usize],
             waiting: WaitingClaims::default(),
             by_lock: BTreeMap::new(),
@@ -288,11 +323,41 @@ impl<'a> Counter<'a> {
         &mut self.steps[last.min(index as usize)]
     }
 
+    fn count_closures_and_refusals(&mut self, view: &mut ZoneView, live: &LiveClaims) {
+        let period = self.totals.period;
+        let unrecorded = RecordReader::new(&live.refusals);
+        let next_slot = unrecorded.clone().next().map(|it| it.slot);
+        view.scan_closures_and_refusals(period, |record| {
+            if let Some(closure) = to_closure_if_selected(record, self.filter, period) {
+                self.overlap.add_closure(&closure);
+            } else if next_slot.is_none_or(|slot| record.slot < slot) {
+                self.count_refusals(record);
+            }
+        });
+        unrecorded.for_each(|record| self.count_refusals(&record));
+    }
+
+    fn count_refusals(&mut self, record: &HistoryRecord<'_>) {
+        if let HistoryEvent::Refused(counts) = record.event
+            && self.totals.period.contains(counts.first)
+        {
+            if record.lock.is_empty() {
+                self.refusals.set_partial();
+            }
+            if self.filter.matches_closure(record) {
+                self.refusals.add(record, counts);
+                let step = self.step_at(counts.first);
+                step.refused = step.refused.saturating_add(counts.count);
+            }
+        }
+    }
+
     fn count_lock_event(&mut self, record: &HistoryRecord<'_>, event: RecordedLockEvent) {
         // A worker without an item is idle, and waits for no other client.
         if KeyKind::of(record.lock) == KeyKind::Workers {
             return;
         }
+        self.overlap.add_claim_end(record);
         if let Claim::Ticket(ticket) = event.claim {
             self.count_waiting_claims(record, event, ticket);
         }
@@ -412,6 +477,7 @@ impl<'a> Counter<'a> {
                     .into_iter()
                     .filter_map(|it| Some(it.percentiles()?.max))
                     .max(),
+                refused: step.refused,
                 done: step.done,
                 failed_attempts: step.failed_attempts,
                 item_wait: step.item_waits.percentiles(),
@@ -433,6 +499,8 @@ impl<'a> Counter<'a> {
                 .map(|(lock, waits)| (Key::copied(&lock), waits))
                 .collect(),
             steps: steps.collect(),
+            overlap: self.overlap.finish(),
+            refusals: self.refusals.finish(),
             ..self.totals
         }
     }
@@ -453,7 +521,7 @@ impl BlockVisitor for Counter<'_> {
                 HistoryEvent::Item {
                     kind, queue_len, ..
                 } => self.count_item_event(record.time, kind, queue_len),
-                HistoryEvent::LimitChanged | HistoryEvent::Configured => {}
+                _ => {}
             }
         }
         ControlFlow::Continue(())

@@ -52,6 +52,7 @@ impl WaitCollector<'_> {
                 locks: [(Key::copied(record.lock), wait)].into(),
                 holder: Bytes::copy_from_slice(record.holder),
                 user: Bytes::copy_from_slice(record.user),
+                owner: Bytes::copy_from_slice(record.owner),
                 began: ended.earliest_start,
             };
             self.page.add(ended.tickets.min, period);

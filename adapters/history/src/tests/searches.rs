@@ -98,9 +98,13 @@ fn statistics_of(
         retention: Retention::default(),
     });
     let [from, to] = [from, to].map(|slot| point(slot).time);
-    store
-        .view(ZONE)
-        .statistics(filter, Period { from, to }, steps, &WaitPage::default())
+    store.view(ZONE).statistics(
+        filter,
+        Period { from, to },
+        steps,
+        &LiveClaims::default(),
+        TimeOfDay::MAX,
+    )
 }
 
 #[test]
@@ -181,7 +185,8 @@ fn a_period_with_too_many_events_loses_its_beginning() {
         &Filter::unrestricted(all_locks()),
         period,
         10,
-        &WaitPage::default(),
+        &LiveClaims::default(),
+        TimeOfDay::MAX,
     );
     assert!(found.period.from > period.from && found.period.to == period.to);
     let within = log

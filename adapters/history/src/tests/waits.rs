@@ -90,7 +90,8 @@ fn statistics_count_failed_waits_and_those_that_outlast_the_period() {
         &Filter::unrestricted(all_locks()),
         period,
         2,
-        &WaitPage::default(),
+        &LiveClaims::default(),
+        TimeOfDay::MAX,
     );
     assert_eq!(
         [

@@ -71,6 +71,11 @@ documents! {
     struct BlockedBody<'a> of(view: &'a BlockedView) {
         #[serde(flatten)]
         claim: WaitingBody<'a> = WaitingBody::of(&view.claim),
+        user?: Cow<'a, str> = utf8_lossy(&view.user),
+        /// For a claim for any of its locks: how many it takes.
+        count?: Option<usize> = view.count,
+        /// For such a claim: the candidates that taints keep from it.
+        tainted_locks?: Vec<String> = view.tainted_locks.iter().map(ToString::to_string).collect(),
         session?: Option<String> = view.session.map(SessionId::to_hex),
         blocked_by: Vec<InTheWayBody<'a>> = view.by.iter().map(InTheWayBody::of).collect(),
         /// The limit for which it waits.
@@ -92,6 +97,10 @@ documents! {
     struct InTheWayBody<'a> of(view: &'a BlockerView) {
         lock: String = view.key.to_string(),
         holder: Cow<'a, str> = utf8_lossy(&view.holder),
+        /// The user who made the claim, if the client had an API key.
+        user?: Cow<'a, str> = utf8_lossy(&view.user),
+        /// The owner of its grant.
+        owner?: Cow<'a, str> = utf8_lossy(&view.owner),
         session?: Option<String> = view.session.map(SessionId::to_hex),
         /// The fence of its grant, if it holds the lock.
         fence?: Option<u64> = fence_if_granted(view.claim),

@@ -10,6 +10,7 @@ use tenure_core::config::PermittedLocks;
 use tenure_core::node::output::Reply;
 use tenure_core::query::{HistoryAccess, LiveClaims};
 
+mod closures;
 mod incidents;
 
 /// The values of one field in all pages of a list.
@@ -20,7 +21,7 @@ async fn column(world: &World, headers: &[&str], address: &str, field: &str) -> 
             .request(Method::GET, &format!("{address}{suffix}"), headers, "")
             .await
             .json();
-        let rows = ["events", "grants", "waits", "locks"]
+        let rows = ["events", "grants", "waits", "closures", "locks"]
             .iter()
             .find_map(|it| page[it].as_array());
         values.extend(
@@ -74,9 +75,21 @@ fn a_user_finds_nothing_of_locks_that_it_may_not_read() {
             world.post("/v1/queues/secret/items?data=x").await.status,
             200
         );
+        for taint in [
+            "/v1/locks:taint?prefix=secret/&set=a=b",
+            "/v1/locks/secret/x:taint?set=a=b",
+            "/v1/locks/secret/x:taint?remove=a",
+        ] {
+            assert_eq!(world.post(taint).await.status, 200);
+        }
+        assert_eq!(
+            world.post("/v1/locks/secret/x").await.json()["code"],
+            "tainted"
+        );
         for route in [
             "history",
             "history/grants",
+            "history/closures",
             "history/waits",
             "history/statistics",
         ] {

@@ -281,6 +281,7 @@ fn allowed(operation: &str) -> [bool; 4] {
         }
         "listLimits" | "showLimit" | "showOverride" | "listQueues" | "listItems" => [true; 4],
         "listHistory" | "listPastGrants" | "listPastWaits" | "showStatistics" => [true; 4],
+        "listClosures" => [true; 4],
         "listLocksOfAllZones" | "listLimitsOfAllZones" | "listQueuesOfAllZones" => [true; 4],
         "listGroups" | "setGroupAddress" | "moveZones" | "cancelMove" | "forgetGroup" => {
             [false, false, false, true]

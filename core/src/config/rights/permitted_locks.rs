@@ -21,6 +21,11 @@ impl OwnedPermittedLocks {
     pub fn contains(&self, lock: &[u8]) -> bool {
         self.0.iter().any(|locks| locks.contains(lock))
     }
+
+    /// Whether it includes the lock, or any path under the prefix that has this key.
+    pub fn is_affected_by(&self, lock: &[u8]) -> bool {
+        self.0.iter().any(|locks| locks.is_affected_by(lock))
+    }
 }
 
 impl From<&PermittedLocks<'_>> for OwnedPermittedLocks {
@@ -42,6 +47,11 @@ impl PermittedLocks<'_> {
     /// Whether it includes the lock with these canonical bytes.
     pub fn contains(&self, lock: &[u8]) -> bool {
         self.is_all || self.patterns.iter().any(|locks| locks.contains(lock))
+    }
+
+    /// Whether it includes the lock, or any path under the prefix that has this key.
+    pub(crate) fn is_affected_by(&self, lock: &[u8]) -> bool {
+        self.is_all || self.patterns.iter().any(|locks| locks.is_affected_by(lock))
     }
 
     /// Whether a rule that includes this lock names one of its pairs.

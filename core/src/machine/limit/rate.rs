@@ -10,7 +10,7 @@ use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::records::{Grant, GrantState};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::protocol::answer::Refusal;
-use crate::protocol::key::{LIMIT_NAME, is_limit_counter, reserved_pair_text};
+use crate::protocol::key::{KeyKind, LIMIT_NAME, is_limit_counter, reserved_pair_text};
 use crate::protocol::lock_set::LockSet;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -25,7 +25,7 @@ impl Machine {
         claimed: &mut Vec<ClaimedLock>,
     ) {
         claimed.retain(|counter| {
-            let period = self.rate_period(zone, *counter);
+            let period = self.rate_period(zone, &self.locks.at(counter.lock).key);
             if let Some(period) = period {
                 self.keep_permits_for(zone, holder, *counter, period);
             }
@@ -54,9 +54,27 @@ impl Machine {
         later.max_by_key(Refusal::retry_after_ms).unwrap_or(first)
     }
 
+    /// Whether a grant has neither a lock nor a counter, and a rate applies to its pairs.
+    pub(in crate::machine) fn is_only_for_rates(&self, grant: &Grant) -> bool {
+        let mut keys = self
+            .grants
+            .holds_of(grant)
+            .map(|(_, hold)| &*self.locks.at(hold.lock).key);
+        let only = keys
+            .next()
+            .filter(|_| self.limit_store.has_rates() && keys.next().is_none());
+        only.filter(|key| KeyKind::of(key) == KeyKind::Limited)
+            .is_some_and(|pairs| {
+                let counters = self.applicable_counters(grant.zone, pairs, 1);
+                counters
+                    .iter()
+                    .flatten()
+                    .any(|it| self.rate_period(grant.zone, it.key.as_bytes()).is_some())
+            })
+    }
+
     /// The period of the limit, if the lock is the counter of a rate.
-    fn rate_period(&self, zone: ZoneId, claimed: ClaimedLock) -> Option<Duration> {
-        let key = &self.locks.at(claimed.lock).key;
+    fn rate_period(&self, zone: ZoneId, key: &[u8]) -> Option<Duration> {
         if !self.limit_store.has_rates() || !is_limit_counter(key) {
             return None;
         }
@@ -77,6 +95,7 @@ impl Machine {
             since: self.stamp,
             state: GrantState::Lost {
                 until: self.stamp.plus(period),
+                closure: None,
             },
             names: holder.into(),
             owner_len: 0,

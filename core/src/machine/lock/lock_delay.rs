@@ -19,12 +19,14 @@
 
 use super::release::ReleasePlan;
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::machine::Machine;
 use crate::machine::store::records::{Expiry, Grant, GrantState, OperatorCause, SessionEnding};
 use crate::machine::view::history::explanation::Explanation;
 use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::closure::ClosureKind;
 use crate::protocol::command::{Command, Force};
 use crate::protocol::key::Key;
 use crate::protocol::lock_event::LockEventKind;
@@ -42,9 +44,17 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         let holder = self.holder_name(self.grants.at(at)).into();
+        let kind = match until > self.stamp.plus(lock_delay_of(self.grants.at(at))) {
+            true => ClosureKind::MinimumTime,
+            false => ClosureKind::LockDelay,
+        };
+        let closure = (self.level >= Level::VERSION_0_4).then_some(kind);
         self.detach_grant_from_holder(at, events);
         self.grants.update(at, |grant| {
-            grant.state = GrantState::Lost { until };
+            grant.state = GrantState::Lost { until, closure };
+            if closure.is_some() {
+                grant.since = self.stamp;
+            }
             grant.names = holder;
             grant.request = None;
             grant.entered = 0;
@@ -132,9 +142,12 @@ impl Machine {
             hard: true,
         };
         let until = self.stamp.plus(lock_delay_of(grant));
-        if until > self.stamp {
-            self.grants
-                .update(at, |grant| grant.state = GrantState::Lost { until });
+        if let GrantState::Lost { closure, .. } = grant.state
+            && until > self.stamp
+        {
+            self.grants.update(at, |grant| {
+                grant.state = GrantState::Lost { until, closure }
+            });
             return answer;
         }
         let operator = OperatorCause::new(command, &force.cause);

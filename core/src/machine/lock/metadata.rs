@@ -5,9 +5,11 @@
 //! managers). Labels help to find locks. Taints keep claims out (`taints.rs`).
 
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, Version, ZoneId};
 use crate::machine::store::records::{Grant, LockMetadata};
 use crate::machine::view::history::explanation::Explanation;
+use crate::machine::view::history::taint_origins::TaintOrigin;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Command, Write};
@@ -55,7 +57,13 @@ impl LockMetadata {
             &self.taints,
             &self.refusing_taints,
         ];
-        RECORD_BYTES + texts.iter().map(|text| text.len()).sum::<usize>()
+        let origins = self.taint_origins.iter().map(TaintOrigin::quota_bytes);
+        RECORD_BYTES
+            + texts
+                .iter()
+                .map(|text| text.len())
+                .chain(origins)
+                .sum::<usize>()
     }
 
     /// The record of a lock without data.
@@ -70,6 +78,7 @@ impl LockMetadata {
             labels: Box::default(),
             taints: Box::default(),
             refusing_taints: Box::default(),
+            taint_origins: Box::default(),
         }
     }
 
@@ -182,7 +191,7 @@ impl Machine {
         write: &Write,
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let new = self.plan_metadata_write(origin, command.zone, write)?;
+        let new = self.plan_metadata_write(origin, command, write)?;
         let version = new.version;
         self.store_metadata(command, write, new, events);
         Ok(Answer::Written { version })
@@ -197,7 +206,7 @@ impl Machine {
         events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let old = self.metadata_or_blank(command.zone, edit.key.as_bytes());
-        let changed = self.plan_tag_edit(origin, command.zone, edit)?;
+        let changed = self.plan_tag_edit(origin, command, edit)?;
         let write = Write::of_edited_tags(edit, changed.tags_for(edit));
         let answer = Answer::TagsEdited {
             version: changed.version,
@@ -211,9 +220,10 @@ impl Machine {
     pub(in crate::machine) fn plan_tag_edit(
         &self,
         origin: LogPosition,
-        zone: ZoneId,
+        command: &Command,
         edit: &TagEdit,
     ) -> Result<LockMetadata, Refusal> {
+        let zone = command.zone;
         let what = QuotaTable::Tags;
         let edited = |old: Tags| edit.apply_to(&old).ok_or(Refusal::Quota { what });
         let old = self.metadata_or_blank(zone, edit.key.as_bytes());
@@ -221,7 +231,7 @@ impl Machine {
         if edit.key.path_prefix().is_some() {
             self.check_prefix_quota(zone, &write)?;
         }
-        let mut new = self.plan_metadata_write(origin, zone, &write)?;
+        let mut new = self.plan_metadata_write(origin, command, &write)?;
         if edit.is_of_taints {
             let refusing = edited(Tags::from_canonical(&old.refusing_taints))?;
             new.refusing_taints = refusing.as_bytes().into();
@@ -243,6 +253,9 @@ impl Machine {
         });
         let old = old.map(|old| old.version);
         let version = new.version;
+        if has_new_taints {
+            self.record_removed_taints(&new);
+        }
         self.metadata.put(new);
         if old.unwrap_or_default().max(version) > Version::default() {
             self.record_metadata_write_event(command, write);
@@ -260,17 +273,24 @@ impl Machine {
     pub(in crate::machine) fn plan_metadata_write(
         &self,
         origin: LogPosition,
-        zone: ZoneId,
+        command: &Command,
         write: &Write,
     ) -> Result<LockMetadata, Refusal> {
+        let zone = command.zone;
         let key = write.key.as_bytes();
         if let Some(fence) = write.fence {
             self.require_live_grant(zone, &write.key, fence)?;
         }
-        let metadata = self.metadata_or_blank(zone, key);
+        let mut metadata = self.metadata_or_blank(zone, key);
         let now = metadata.version;
         if write.expect.is_some_and(|expect| expect != now) {
             return Err(Refusal::VersionMoved { now });
+        }
+        if let Some(taints) = &write.taints
+            && self.level >= Level::VERSION_0_4
+        {
+            metadata.taint_origins =
+                metadata.taint_origins_after(taints.as_bytes(), &command.principal, self.stamp);
         }
         let metadata = metadata.with_write_applied(write);
         let version = if metadata.is_blank() {

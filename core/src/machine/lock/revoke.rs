@@ -137,7 +137,11 @@ impl Machine {
 impl Grant {
     /// Sets the end of a grant that is held.
     fn revoke(&mut self, until: ClusterTime, operator: Option<OperatorCause>) {
-        let expiry = match core::mem::replace(&mut self.state, GrantState::Lost { until }) {
+        let placeholder = GrantState::Lost {
+            until,
+            closure: None,
+        };
+        let expiry = match core::mem::replace(&mut self.state, placeholder) {
             GrantState::Held(expiry) => expiry,
             GrantState::Answered(delivery) => delivery.expiry,
             GrantState::Revoked(revoked) => revoked.expiry,

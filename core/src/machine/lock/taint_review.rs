@@ -21,7 +21,7 @@ use crate::machine::store::records::{DeferredTask, Lock, Ticket};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::command::Acquire;
-use crate::protocol::key::{KeyKind, is_limit_counter};
+use crate::protocol::key::{Key, KeyKind, is_limit_counter};
 use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::tags::Tags;
 use crate::protocol::worker_request::WorkerRequest;
@@ -93,7 +93,12 @@ impl Machine {
         });
     }
 
-    fn is_part_tainted(&self, zone: ZoneId, part: &Part, tolerated: &Tags) -> bool {
+    pub(in crate::machine) fn is_part_tainted(
+        &self,
+        zone: ZoneId,
+        part: &Part,
+        tolerated: &Tags,
+    ) -> bool {
         let taints = self.untolerated_taints(zone, part.key.as_bytes(), tolerated);
         taints.is_some()
     }
@@ -103,6 +108,20 @@ impl Machine {
         let tolerated = &ticket.taints.as_ref()?.tolerated;
         let mut keys = self.requested_lock_keys(ticket);
         keys.find_map(|key| self.untolerated_taints(ticket.zone, key, tolerated))
+    }
+
+    /// The candidates that taints keep from a claim for any.
+    pub(in crate::machine) fn tainted_candidates(&self, ticket: &Ticket) -> Vec<Key> {
+        let Some(taints) = ticket.taints.as_ref().filter(|_| ticket.is_any_of_claim()) else {
+            return Vec::new();
+        };
+        let awaited = taints.is_blocked.then(|| self.requested_lock_set(ticket));
+        let awaited = awaited.iter().flat_map(LockSet::iter);
+        let tainted = awaited.filter(|it| self.is_part_tainted(ticket.zone, it, &taints.tolerated));
+        tainted
+            .chain(&taints.skipped_locks)
+            .map(|it| it.key.clone())
+            .collect()
     }
 
     /// The taints for which a waiting claim is refused. If it stayed, it would run after the claims

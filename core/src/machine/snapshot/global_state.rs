@@ -1,6 +1,7 @@
 //! The state outside the tables, as bytes. It is small, and is written as a whole when a snapshot
 //! starts.
 
+use super::history_state::{read_refusal_rows, write_refusal_rows};
 use super::limit_reviews::{read_limit_review, write_limit_review};
 use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
 use super::taints::{read_taint_review, write_taint_review};
@@ -90,6 +91,9 @@ pub(super) fn write_global_state(
         to.u64(zone.fence.get());
         to.list_len(zone.killed.len());
         zone.killed.iter().for_each(|id| to.u128(id.get()));
+        if machine.level >= Level::VERSION_0_4 {
+            write_refusal_rows(to, &zone.refusals);
+        }
     }
     to.list_len(machine.applied_commands.len());
     for (node, window) in &machine.applied_commands {
@@ -259,6 +263,7 @@ pub(super) fn read_zone(from: &mut StateReader<'_>, machine: &mut Machine) -> Re
     let zone = Zone {
         fence: Fence::new(from.counter()?),
         killed: read_killed_sessions(from)?,
+        refusals: read_refusal_rows(from)?,
     };
     machine.zones.insert(id, zone);
     Ok(())

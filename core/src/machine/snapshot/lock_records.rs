@@ -3,6 +3,7 @@
 //!
 //! The numbers of the kinds must never change. `tests/vectors/snapshot.txt` holds golden bytes.
 
+use super::history_state::{read_taint_origins, write_taint_origins};
 use super::limits_and_items::{read_requested_locks, write_requested_locks};
 use super::operator_cause::{read_operator_cause, write_operator_cause};
 use super::primitives::{ReadResult, StateReader, StateWriter};
@@ -26,6 +27,7 @@ use crate::machine::store::records::{
 };
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::store::wait_queue_tree::TreeLinks;
+use crate::protocol::closure::ClosureKind;
 use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;
@@ -96,28 +98,30 @@ impl SnapshotRecord for LockMetadata {
         to.u64(self.version.get());
         to.u64(self.fence.get());
         to.u64(self.gate.get());
-        if !self.refusing_taints.is_empty() {
+        if !self.refusing_taints.is_empty() || !self.taint_origins.is_empty() {
             to.string(&[]); // announces them, since no key is empty
             to.string(&self.refusing_taints);
+            write_taint_origins(to, &self.taint_origins);
         }
         let texts = [&self.key, &self.value, &self.labels, &self.taints];
         texts.iter().for_each(|text| to.string(text));
     }
 
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+        let mut data = Self::blank(ZoneId::new(from.u32()?), &[]);
+        data.version = Version::new(from.u64()?);
+        data.fence = Fence::new(from.u64()?);
+        data.gate = Fence::new(from.counter()?);
+        if from.version >= 15 && from.skip_empty_string() {
+            data.refusing_taints = read_tags(from)?.into();
+            data.taint_origins = read_taint_origins(from)?;
+        }
         Ok(Self {
-            zone: ZoneId::new(from.u32()?),
-            version: Version::new(from.u64()?),
-            fence: Fence::new(from.u64()?),
-            gate: Fence::new(from.counter()?),
-            refusing_taints: match from.version >= 15 && from.skip_empty_string() {
-                true => read_tags(from)?.into(),
-                false => Box::default(),
-            },
             key: read_lock_key(from)?.into(),
             value: from.string(VALUE_BYTES_MAX)?.into(),
             labels: read_tags(from)?.into(),
             taints: read_tags(from)?.into(),
+            ..data
         })
     }
 }
@@ -201,6 +205,9 @@ impl SnapshotRecord for Grant {
 
 /// The state of a revoked grant that begins with its operator.
 const REVOKED_BY: u8 = 20;
+/// The states of a lost grant whose closure is known.
+const IN_LOCK_DELAY: u8 = 21;
+const IN_MINIMUM_TIME: u8 = 22;
 
 fn write_grant_state(to: &mut StateWriter<'_>, state: &GrantState) {
     match state {
@@ -210,8 +217,12 @@ fn write_grant_state(to: &mut StateWriter<'_>, state: &GrantState) {
             write_command_ids(to, &delivery.requests);
             write_expiry(to, &delivery.expiry);
         }
-        GrantState::Lost { until } => {
-            to.u8(4);
+        GrantState::Lost { until, closure } => {
+            to.u8(match closure {
+                None => 4,
+                Some(ClosureKind::MinimumTime) => IN_MINIMUM_TIME,
+                Some(_) => IN_LOCK_DELAY,
+            });
             to.stamp(*until);
         }
         GrantState::Revoked(revoked) => {
@@ -259,9 +270,16 @@ fn read_grant_state(
     at: Ref<Grant>,
 ) -> ReadResult<GrantState> {
     Ok(match kind {
-        4 => GrantState::Lost {
-            until: from.stamp()?,
-        },
+        4 | IN_LOCK_DELAY | IN_MINIMUM_TIME if kind == 4 || from.version >= 15 => {
+            GrantState::Lost {
+                until: from.stamp()?,
+                closure: match kind {
+                    IN_LOCK_DELAY => Some(ClosureKind::LockDelay),
+                    IN_MINIMUM_TIME => Some(ClosureKind::MinimumTime),
+                    _ => None,
+                },
+            }
+        }
         5 | REVOKED_BY if kind == 5 || from.version >= 14 => {
             let operator = (kind == REVOKED_BY)
                 .then(|| read_operator_cause(from))

@@ -42,6 +42,11 @@ impl Metadata {
         self.tainted_prefixes.get(&zone).map_or(0, BTreeMap::len)
     }
 
+    pub(crate) fn tainted_prefixes_in(&self, zone: ZoneId) -> impl Iterator<Item = &LockMetadata> {
+        let all = self.tainted_prefixes.get(&zone).into_iter().flatten();
+        all.map(|(_, at)| self.table.at(*at))
+    }
+
     /// The records of the prefixes of a path that have taints, the longest first.
     pub(crate) fn tainted_prefixes_of(
         &self,

@@ -16,7 +16,10 @@ use crate::machine::delivery::session_connections::SessionConnections;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::lock::owner::Owner;
 use crate::machine::lock::taint_review::TicketTaints;
+use crate::machine::view::history::refusal_counts::RefusalRow;
+use crate::machine::view::history::taint_origins::TaintOrigin;
 use crate::protocol::answer::Answer;
+use crate::protocol::closure::ClosureKind;
 use crate::protocol::command::{Cause, CommandId, Lifetime};
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
@@ -51,6 +54,7 @@ pub(in crate::machine) struct LockMetadata {
     pub(in crate::machine) taints: Box<[u8]>,
     /// Those of the taints that also refuse waiting claims for named locks.
     pub(in crate::machine) refusing_taints: Box<[u8]>,
+    pub(in crate::machine) taint_origins: Box<[TaintOrigin]>,
 }
 
 /// A claim that holds its locks.
@@ -101,6 +105,8 @@ pub(in crate::machine) enum GrantState {
     /// the claims that it excluded before (rule 41).
     Lost {
         until: ClusterTime,
+        /// Why, from the fifth level on. The grant's `since` is then the start of this state.
+        closure: Option<ClosureKind>,
     },
 }
 
@@ -374,6 +380,7 @@ pub(in crate::machine) struct Zone {
     pub(in crate::machine) fence: Fence,
     /// The last sessions that operators ended, newest last. Their clients are told so.
     pub(in crate::machine) killed: VecDeque<SessionId>,
+    pub(in crate::machine) refusals: Vec<RefusalRow>,
 }
 
 /// Work that one entry's budget did not cover (rule 42).
@@ -522,7 +529,7 @@ impl Grant {
             GrantState::Held(expiry) => expiry.deadline(),
             GrantState::Answered(delivery) => delivery.expiry.deadline(),
             GrantState::Revoked(revoked) => revoked.until.min(revoked.expiry.deadline()),
-            GrantState::Lost { until } => *until,
+            GrantState::Lost { until, .. } => *until,
         }
     }
 
@@ -568,6 +575,11 @@ impl Ticket {
     /// The user who made the claim, if any. The user of a conversion is that of its grant.
     pub(in crate::machine) fn user(&self) -> Option<Ref<User>> {
         self.options()?.user
+    }
+
+    /// The owner's name. Empty if there is none.
+    pub(in crate::machine) fn owner_name(&self) -> &[u8] {
+        self.options().map_or(&[], |options| &options.owner)
     }
 
     /// Its priority over other claims. A conversion goes before all claims without a grant.

@@ -6,6 +6,7 @@ use super::tag_edits::edit_taints;
 use super::work_queues::{assert_golden, golden_line};
 use super::*;
 use crate::base::limits::{LEASE_MS_MAX, TTL_MS_MAX};
+use crate::base::time::TimeOfDay;
 use alloc::string::String;
 
 const LONG: Lifetime = Lifetime::Lease {
@@ -24,6 +25,26 @@ fn operations() -> [(&'static str, Operation); 4] {
     ]
 }
 
+/// Adds a counted refusal and a minimum time.
+fn add_state_of_the_history(world: &mut World) {
+    world
+        .machine
+        .resume_wall_clock_at(TimeOfDay::from_millis(1_800_000_000_000));
+    world.execute(RetryIdentity::None, acquire("d/2", Exclusive, LONG, 0));
+    assert_eq!(
+        world.machine.unrecorded_refusals(ZoneId::default()).count(),
+        1
+    );
+    let release = Operation::ReleaseAtLeast {
+        key: path("cron"),
+        fence: world
+            .granted(RetryIdentity::None, acquire("cron", Exclusive, LONG, 0))
+            .fence,
+        at_least_ms: 60_000,
+    };
+    world.execute(RetryIdentity::None, release);
+}
+
 fn commands_and_snapshot() -> (String, Vec<u8>) {
     let mut world = World::at_level(Level::VERSION_0_4, Limits::default());
     let mut lines = String::new();
@@ -33,6 +54,7 @@ fn commands_and_snapshot() -> (String, Vec<u8>) {
         world.apply_entry(EntryKind::Batch, &[command]);
     }
     assert_eq!(world.inspect("d/3").waiting, 2);
+    add_state_of_the_history(&mut world);
     (
         lines,
         WrittenSnapshot::from_machine(&mut world.machine).bytes(),

@@ -29,6 +29,12 @@ pub struct BlockedView {
     pub by: Vec<BlockerView>,
     /// The limit for which it waits, if any.
     pub limit: Option<LimitFull>,
+    /// The user who made the claim. Empty if there is none.
+    pub user: Bytes,
+    /// How many of its locks it takes, if it is a claim for any.
+    pub count: Option<usize>,
+    /// The candidates that taints keep from a claim for any.
+    pub tainted_locks: Vec<Key>,
 }
 
 /// A claim that keeps another one from a lock, because it holds the lock or will get it first.
@@ -38,6 +44,10 @@ pub struct BlockerView {
     pub key: Key,
     /// The name of its holder or client, for people.
     pub holder: Bytes,
+    /// The user who made the claim. Empty if the client did not authenticate.
+    pub user: Bytes,
+    /// The owner of a grant. Empty if there is none.
+    pub owner: Bytes,
     /// The session of the blocking claim, if any.
     pub session: Option<SessionId>,
     /// The grant that holds the lock. If the lock is free, the ticket just before the waiting one.
@@ -58,6 +68,11 @@ impl Machine {
             session: self.ticket_session_id(ticket),
             by: self.ticket_blockers(ticket),
             limit: self.blocking_limit(ticket),
+            user: Bytes::copy_from_slice(self.waiter_user_name(ticket)),
+            count: ticket
+                .began_as_any_of_claim()
+                .then(|| ticket.wanted_count()),
+            tainted_locks: self.tainted_candidates(ticket),
         })
     }
 
@@ -107,6 +122,8 @@ impl Machine {
         let others = others.map(|(grant, _)| BlockerView {
             key: Key::copied(&lock.key),
             holder: Bytes::copy_from_slice(self.holder_name(grant)),
+            user: Bytes::copy_from_slice(self.user_name(grant.user)),
+            owner: Bytes::copy_from_slice(grant.owner_name()),
             session: grant.session().map(|at| self.sessions.at(at).id),
             claim: Claim::Grant(grant.fence),
         });
@@ -119,12 +136,19 @@ impl Machine {
                 BlockerView {
                     key: Key::copied(&lock.key),
                     holder: Bytes::copy_from_slice(self.waiter_name(next)),
+                    user: Bytes::copy_from_slice(self.waiter_user_name(next)),
+                    owner: Bytes::new(),
                     session: self.ticket_session_id(next),
                     claim: Claim::Ticket(next.id),
                 }
             }));
         }
         by
+    }
+
+    /// The user of a waiting claim. Empty if there is none.
+    pub(super) fn waiter_user_name(&self, ticket: &Ticket) -> &[u8] {
+        self.user_of_claim(ticket).map_or(&[], |user| &user.name)
     }
 
     fn ticket_session_id(&self, ticket: &Ticket) -> Option<SessionId> {

@@ -7,9 +7,10 @@ use crate::base::limits::HISTORY_BATCH_BYTES;
 use crate::base::time::TimeOfDay;
 use crate::config::{Retention, Role};
 use crate::protocol::history_record::{HistoryBatch, HistoryRecord, LogSpan, RecordReader};
-use crate::query::{Claim, ClaimFilter, HistoryAccess, HistoryQuery, LiveClaimQuery, Scope};
+use crate::query::{ClaimFilter, HistoryAccess, HistoryQuery, LiveClaimQuery, LivePart, Scope};
 use alloc::format;
 
+mod closures;
 mod live_claims;
 mod records;
 mod time_of_day;
@@ -110,7 +111,7 @@ fn all_grants(limit: usize) -> LiveClaimQuery {
     LiveClaimQuery {
         filter: ClaimFilter::default(),
         began: TimeOfDay::ZERO..=TimeOfDay::MAX,
-        after: Claim::Grant(Fence::default()),
+        part: LivePart::Grants(Fence::default()),
         limit,
     }
 }

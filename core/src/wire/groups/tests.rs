@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::{NodeId, Slot};
 use crate::base::time::TimeOfDay;
-use crate::config::{Change, GroupChange, SnapshotOffer};
+use crate::config::{Change, GroupChange, KeyHash, SnapshotOffer};
 use crate::protocol::history_record::LogPoint;
 use alloc::{format, vec};
 
@@ -138,4 +138,23 @@ fn other_groups_get_a_configuration_without_the_freeze_of_a_restore() {
     let (shared, time) = encoded_config().parse().unwrap();
     let frozen = shared.with_freeze(Some(time));
     assert_eq!(EncodedConfig::new(&frozen, time), encoded_config());
+}
+
+#[test]
+fn other_groups_get_a_configuration_without_the_warning_times_of_keys() {
+    let key = Change::ApiKey {
+        user: "ci".into(),
+        hash: KeyHash::of("key"),
+        ttl_ms: 86_400_000,
+        is_only: false,
+        right: None,
+    };
+    let now = ClusterTime::ZERO;
+    let plain = new_home()
+        .apply(Slot::new(1), now, "olga", ChangeId::default(), &key)
+        .unwrap();
+    let mut stored = plain.clone();
+    stored.set_warning_of_new_key(&new_home(), now);
+    assert_ne!(stored, plain);
+    assert_eq!(EncodedConfig::new(&stored, now).parse(), Some((plain, now)));
 }

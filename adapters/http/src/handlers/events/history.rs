@@ -19,6 +19,7 @@ use tenure_core::query::LockEventKind;
 use tenure_history::{EventCursor, EventSearch, Filter, FoundEvents};
 use tenure_rt::clock::millis;
 
+pub(crate) mod closures;
 pub(crate) mod config_events;
 mod cursor;
 pub(crate) mod deletion;
@@ -31,7 +32,7 @@ pub(crate) mod waits;
 
 requests! {
     PastEventParams {
-        lock, prefix, selector, reserved, limit_name, queue, history_user, history_holder, history_fence, item,
+        lock, prefix, selector, condition, reserved, limit_name, queue, history_user, history_holder, history_fence, item,
         at, from, period_end, time_zone, newest, limit, cursor, stale
     }
 }
@@ -60,6 +61,7 @@ documents! {
         holder?: Option<Cow<'a, str>> = (of_lock.is_some() || !record.holder.is_empty()).then(|| utf8_lossy(record.holder)),
         /// The authenticated user of the claim, the push or the change.
         user?: Option<Cow<'a, str>> = non_empty_text(record.user),
+        owner?: Option<Cow<'a, str>> = non_empty_text(record.owner),
         fence?: Option<u64> = of_lock.and_then(|it| fence_if_granted(it.claim)),
         ticket?: Option<String> = of_lock.and_then(|it| ticket_if_waiting(it.claim)),
         item?: Option<String> = record.item().map(|it| it.to_string()),
@@ -121,14 +123,15 @@ async fn respond_with_events(
     };
     let reader = HistoryReader::begin(context, selection, None).await?;
     let filter = narrow(reader.filter());
-    let (found, coverage) = reader
+    let searched = reader
         .search(move |view| view.find_events(&filter, search))
         .await?;
+    let found = searched.found;
     let position = found
         .next_cursor()
         .map(|it| format!("{}.{}", it.slot, it.index));
     let next = paging.cursor.encode_next(context, position.as_ref());
-    let coverage = reader.describe_events(&coverage);
+    let coverage = reader.describe_events(&searched.coverage);
     Ok(reader.respond(&PastEventsBody::of(&found, next, coverage, reader.now())))
 }
 

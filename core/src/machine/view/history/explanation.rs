@@ -101,6 +101,9 @@ impl Machine {
         {
             return Explanation::of(Outcome::Revoked).by_operator(revoked.operator.as_ref());
         }
+        if self.level >= Level::VERSION_0_4 && self.is_only_for_rates(grant) {
+            return Explanation::of(Outcome::Used);
+        }
         Explanation::NONE
     }
 
@@ -121,7 +124,7 @@ impl Machine {
         ticket: &Ticket,
         user: &[u8],
     ) -> Explanation {
-        let own = self.user_of_claim(ticket).map_or(&[][..], |it| &it.name);
+        let own = self.waiter_user_name(ticket);
         let cause = Cause {
             by: String::from_utf8_lossy(user).into_owned(),
             reason: if user.is_empty() {

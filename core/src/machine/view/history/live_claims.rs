@@ -5,6 +5,7 @@ use crate::base::time::TimeOfDay;
 use crate::machine::Machine;
 use crate::protocol::claim_outcome::Attempt;
 use crate::protocol::command::Mode;
+use crate::protocol::history_record::HistoryRecord;
 use alloc::vec::Vec;
 
 /// One lock of a grant whose end was not recorded. Its time may be over already.
@@ -14,9 +15,12 @@ pub(crate) struct LiveHold<'a> {
     pub(crate) mode: Mode,
     pub(crate) holder: &'a [u8],
     pub(crate) user: &'a [u8],
+    pub(crate) owner: &'a [u8],
     /// `None` if the grant has ended, and only its lock delay lasts; or if the time of day is unknown.
     pub(crate) began: Option<TimeOfDay>,
     pub(crate) attempt: Option<Attempt>,
+    /// Its lock delay or minimum time, if it has ended.
+    pub(crate) closure: Option<HistoryRecord<'a>>,
 }
 
 /// A waiting claim whose end was not recorded. Its time may be over already.
@@ -25,6 +29,7 @@ pub(crate) struct LiveWait<'a> {
     pub(crate) locks: Vec<(&'a [u8], Mode)>,
     pub(crate) holder: &'a [u8],
     pub(crate) user: &'a [u8],
+    pub(crate) owner: &'a [u8],
     pub(crate) began: TimeOfDay,
 }
 
@@ -32,7 +37,8 @@ impl Machine {
     /// The holds of a lock by fence, after that of the grant `last`. If that does not hold it, all.
     pub(crate) fn live_holds_after<'a>(
         &'a self,
-        (zone, key): (ZoneId, &[u8]),
+        zone: ZoneId,
+        key: &[u8],
         last: Fence,
     ) -> impl Iterator<Item = LiveHold<'a>> + use<'a> {
         let found = self.locks.find(zone, key).into_iter();
@@ -44,10 +50,12 @@ impl Machine {
                 mode: self.locks.mode_of(lock, hold.packed_mode),
                 holder: self.holder_name(grant),
                 user: self.user_name(grant.user),
+                owner: grant.owner_name(),
                 began: self
                     .start_time_of_day(grant.since)
                     .filter(|_| !grant.is_lost()),
                 attempt: self.attempt_of_grant(grant),
+                closure: self.closure_by_grant(grant, &lock.key),
             })
         })
     }
@@ -58,7 +66,8 @@ impl Machine {
         Some(LiveWait {
             locks: self.recorded_locks_of_ticket(ticket, |_| true).collect(),
             holder: self.waiter_name(ticket),
-            user: self.user_of_claim(ticket).map_or(&[], |user| &user.name),
+            user: self.waiter_user_name(ticket),
+            owner: ticket.owner_name(),
             began: self.start_time_of_day(ticket.since)?,
         })
     }

@@ -140,16 +140,8 @@ impl Machine {
 
     /// A record of the present entry, without texts.
     pub(super) fn new_history_record<'a>(&self, event: HistoryEvent) -> Option<HistoryRecord<'a>> {
-        Some(HistoryRecord {
-            slot: self.applied.next(),
-            time: self.time_of_day(self.stamp)?,
-            event,
-            lock: &[],
-            holder: &[],
-            user: &[],
-            by: &[],
-            reason: &[],
-        })
+        let time = self.time_of_day(self.stamp)?;
+        Some(HistoryRecord::new(self.applied.next(), time, event))
     }
 
     /// Lets `add` push records, while it reads the machine.
@@ -164,7 +156,8 @@ impl Machine {
         &self,
         id: EventId,
         event: &ClaimEvent<'a>,
-        (lock, mode): (&'a [u8], Mode),
+        lock: &'a [u8],
+        mode: Mode,
     ) -> Option<HistoryRecord<'a>> {
         let began = self.start_time_of_day(event.since)?;
         let elapsed = self.time_of_day(self.stamp)?.since(began);
@@ -185,6 +178,11 @@ impl Machine {
             lock,
             holder: event.holder,
             user: event.user,
+            owner: if self.level >= Level::VERSION_0_4 {
+                event.owner
+            } else {
+                &[]
+            },
             by: event.cause.map_or(&[], |cause| cause.by.as_bytes()),
             reason: event.cause.map_or(&[], |cause| cause.reason.as_bytes()),
             ..self.new_history_record(HistoryEvent::Lock(numbers))?

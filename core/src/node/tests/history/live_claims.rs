@@ -91,7 +91,7 @@ fn pages_that_are_read_in_slices_have_each_grant_once() {
         let query = select_grants(
             all_locks(),
             LiveClaimQuery {
-                after: Claim::Grant(after),
+                part: LivePart::Grants(after),
                 ..all_grants(50)
             },
         );
@@ -118,7 +118,7 @@ fn pages_that_are_read_in_slices_have_each_wait_of_the_selected_locks_once() {
     let mut cursor = Some(TicketId::default());
     while let Some(after) = cursor {
         let live = LiveClaimQuery {
-            after: Claim::Ticket(after),
+            part: LivePart::Waits(after),
             ..all_grants(25)
         };
         let tag = world.submit(

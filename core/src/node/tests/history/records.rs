@@ -9,7 +9,7 @@ use crate::protocol::history_record::HistoryEvent;
 use crate::query::{ChannelOrder, Group};
 
 /// Adds a user with all rights, and returns its identity.
-fn add_admin(world: &mut World, user: &str) -> Principal {
+pub(super) fn add_admin(world: &mut World, user: &str) -> Principal {
     let change = Change::ApiKey {
         user: user.into(),
         hash: KeyHash::of(user),

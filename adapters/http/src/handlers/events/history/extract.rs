@@ -49,8 +49,8 @@ pub(crate) async fn send_extract(context: Context, fields: Box<ExtractParams>) -
         .entries
         .ok_or_else(|| Problem::missing_field("entries", detail))?;
     let wanted = parse_span(&entries).ok_or_else(|| Problem::bad_value("entries", detail))?;
-    let (bytes, _) = reader
+    let searched = reader
         .search(move |view| view.extract(wanted).map(|it| it.encode()))
         .await?;
-    Ok(binary_response(bytes.unwrap_or_default()))
+    Ok(binary_response(searched.found.unwrap_or_default()))
 }

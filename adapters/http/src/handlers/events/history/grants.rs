@@ -13,12 +13,12 @@ use tenure_core::base::ids::Fence;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::command::Mode;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{Claim, ClaimEnd, GrantPage, GrantPeriod, LiveClaimQuery};
+use tenure_core::query::{ClaimEnd, GrantPage, GrantPeriod, LiveClaimQuery, LivePart};
 use tenure_rt::clock::millis;
 
 requests! {
     PastGrantParams {
-        lock, prefix, selector, reserved, limit_name, queue, history_user, history_holder, history_fence, item,
+        lock, prefix, selector, condition, reserved, limit_name, queue, history_user, history_holder, history_fence, item,
         at, from, period_end, time_zone, changed, limit, cursor, stale
     }
 }
@@ -45,6 +45,7 @@ documents! {
         holder: Cow<'a, str> = utf8_lossy(&grant.holder),
         /// The authenticated user.
         user?: Option<Cow<'a, str>> = non_empty_text(&grant.user),
+        owner?: Option<Cow<'a, str>> = non_empty_text(&grant.owner),
         fence: u64 = fence.get(),
         began: String = format_time(grant.began),
         /// How long the claim waited. Absent if the history does not reach back to the grant's start.
@@ -54,7 +55,7 @@ documents! {
         held_ms?: Option<u64> = end.map(|it| millis(it.time.since(grant.began))),
         /// The event that ended it: `released`, `replaced`, `expired`, `forced` or `killed`.
         end?: Option<&'static str> = end.map(|it| it.event.name()),
-        /// How it ended: like `end`, or `transferred`, `adopted`, `revoked`, `done` or `failed`.
+        /// How it ended: like `end`, or `transferred`, `adopted`, `revoked`, `done`, `failed` or `used`.
         outcome?: Option<&'static str> = end.map(|it| it.outcome.name()),
         by?: Option<&'a str> = end.and_then(ClaimEnd::by),
         reason?: Option<&'a str> = end.and_then(ClaimEnd::reason),
@@ -82,16 +83,17 @@ pub(crate) async fn list_grants(context: Context, fields: Box<PastGrantParams>) 
     let live = LiveClaimQuery {
         filter: selection.claims.clone(),
         began: earliest_start..=period.to,
-        after: Claim::Grant(cursor.after().unwrap_or_default()),
+        part: LivePart::Grants(cursor.after().unwrap_or_default()),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
     let mut reader = HistoryReader::begin(&context, selection, Some(live)).await?;
     let filter = reader.filter().only_changed_grants(has_only_changed);
     let live = reader.take_live_claims().grants;
-    let (page, coverage) = reader
+    let searched = reader
         .search(move |view| view.find_grants(&filter, period, live))
         .await?;
+    let page = searched.found;
     let next = cursor.encode_next(&context, page.next_cursor().as_ref());
-    let coverage = reader.describe_intervals(&coverage);
+    let coverage = reader.describe_intervals(&searched.coverage);
     Ok(reader.respond(&PastGrantsBody::of(&page, next, coverage)))
 }

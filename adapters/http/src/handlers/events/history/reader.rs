@@ -75,6 +75,12 @@ pub(super) struct HistoryReader {
     is_off: bool,
 }
 
+/// The result of a search, and what it covers.
+pub(super) struct Searched<T> {
+    pub(super) found: T,
+    pub(super) coverage: Coverage,
+}
+
 /// Formats a time as RFC 3339 in UTC, with milliseconds.
 pub(super) fn format_time(time: TimeOfDay) -> String {
     format!("{:.3}", to_timestamp(time))
@@ -166,12 +172,15 @@ impl HistoryReader {
     pub(super) async fn search<T: Send + 'static>(
         &self,
         search: impl FnOnce(&mut ZoneView) -> T + Send + 'static,
-    ) -> Result<(T, Coverage), Problem> {
+    ) -> Result<Searched<T>, Problem> {
         let end = LogPoint {
             slot: self.access.slot,
             time: self.now,
         };
-        let with_coverage = move |view: &mut ZoneView| (search(view), view.coverage(end));
+        let with_coverage = move |view: &mut ZoneView| Searched {
+            found: search(view),
+            coverage: view.coverage(end),
+        };
         let found = self.history.search(self.zone, self.user, with_coverage);
         found.await.map_err(busy_problem)
     }

@@ -1,7 +1,7 @@
 //! Which locks, claims and times a request to the history is about.
 
 use super::reader::format_time;
-use crate::context::Context;
+use crate::context::{Context, reply_to_problem};
 use crate::handlers::events::parse_lock_scope;
 use crate::handlers::limits::query_limits;
 use crate::request::typed_time::{TimeReader, TypedTime};
@@ -9,14 +9,18 @@ use crate::response::problem::{Problem, reject_field_if};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use std::time::Duration;
+use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::base::time::TimeOfDay;
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
 use tenure_core::protocol::key::{Key, KeyKind, check_limit_or_queue_name};
-use tenure_core::query::{ClaimFilter, Group, LimitQuery, Paging, Scope, Selector};
+use tenure_core::query::{ClaimFilter, LimitQuery, LimitView, Listing, Paging, Scope, Selector};
 use tenure_history::Period;
 
 /// How far a client's clock may be ahead, before its times count as being in the future.
 const CLOCK_SKEW_MAX: Duration = Duration::from_secs(5);
+const POOL_LOCKS_MAX: usize = 10_000;
 
 /// The fields that all requests to the history have.
 #[derive(Default)]
@@ -24,6 +28,7 @@ pub(super) struct SelectionFields {
     pub(super) lock: Option<Key>,
     pub(super) prefix: Option<String>,
     pub(super) selector: Option<Selector>,
+    pub(super) labels: Option<Selector>,
     pub(super) reserved: Option<bool>,
     pub(super) limit_name: Option<String>,
     pub(super) queue: Option<String>,
@@ -42,6 +47,7 @@ macro_rules! selection_fields {
             lock: $fields.lock,
             prefix: $fields.prefix,
             selector: $fields.selector,
+            labels: $fields.condition,
             reserved: $fields.reserved,
             limit_name: $fields.limit_name,
             queue: $fields.queue,
@@ -68,6 +74,8 @@ pub(super) struct Selection {
     pub(super) claims: ClaimFilter,
     /// The queue whose channels `scope` selects, if it does.
     pub(super) queue: Option<Key>,
+    /// The period of the selected limit, if it is a rate.
+    pub(super) rate_period: Option<Duration>,
     /// Without an end it has the newest events, even if the leader's clock is ahead. At `now` it begins
     /// there too, so that it has the live claims, whatever the clocks say.
     pub(super) period: Period,
@@ -82,6 +90,7 @@ impl Selection {
             scope: parse_lock_scope(None, None, None, None)?,
             claims: ClaimFilter::default(),
             queue: None,
+            rate_period: None,
             period: Period::ALWAYS,
             time_zone: None,
             is_stale: true,
@@ -91,7 +100,10 @@ impl Selection {
 
 impl SelectionFields {
     pub(super) const fn names_locks(&self) -> bool {
-        self.lock.is_some() || self.prefix.is_some() || self.selector.is_some()
+        self.lock.is_some()
+            || self.prefix.is_some()
+            || self.selector.is_some()
+            || self.labels.is_some()
     }
 
     /// Ages count from `now`.
@@ -102,12 +114,20 @@ impl SelectionFields {
     ) -> Result<Selection, Problem> {
         let scope = self.scope()?;
         let period = self.period(now)?;
+        let mut rate_period = None;
         if let Some(name) = self.limit_name {
-            self.claims.limit = Some(limit_group(context, name, self.is_stale).await?);
+            let limit = find_limit(context, name, self.is_stale).await?;
+            rate_period = limit.period_ms.map(Duration::from_millis);
+            self.claims.limit = Some(limit.group);
+        }
+        if let Some(labels) = self.labels {
+            self.claims.pool =
+                Some(find_pool(context, scope.clone(), labels, self.is_stale).await?);
         }
         Ok(Selection {
             scope,
             claims: self.claims,
+            rate_period,
             queue: self.queue.and_then(|name| Key::channel(&name, None).ok()),
             period,
             time_zone: self.time_zone,
@@ -226,7 +246,50 @@ fn require_past(field: &'static str, period: Period, now: TimeOfDay) -> Result<P
     Err(Problem::bad_value(field, detail))
 }
 
-async fn limit_group(context: &Context, name: String, is_stale: bool) -> Result<Group, Problem> {
+/// The locks of a scope that have these labels at present, in order.
+async fn find_pool(
+    context: &Context,
+    scope: Scope,
+    labels: Selector,
+    is_stale: bool,
+) -> Result<Vec<Key>, Problem> {
+    let Scope::Locks { prefix, selector } = scope else {
+        return Err(Problem::bad_value(
+            "lock",
+            "name one lock or a selection, not both",
+        ));
+    };
+    let mut listing = Listing {
+        prefix,
+        selector,
+        labels: Some(labels),
+        limit: PAGE_MAX,
+        ..Listing::default()
+    };
+    let mut pool = Vec::new();
+    loop {
+        let page = match context
+            .query_node(Query::List(listing.clone()).into_request(is_stale))
+            .await?
+        {
+            Reply::Locks { page, .. } => page,
+            reply => return Err(reply_to_problem(reply)),
+        };
+        pool.extend(page.locks.into_iter().map(|it| it.key));
+        let detail =
+            "more than 10,000 locks have these labels: narrow them down, or use only `prefix`";
+        reject_field_if(pool.len() > POOL_LOCKS_MAX, "labels", detail)?;
+        let last = pool
+            .last()
+            .ok_or_else(|| Problem::not_found("no lock has these labels"))?;
+        if !page.more {
+            return Ok(pool);
+        }
+        listing.after = Some(last.clone());
+    }
+}
+
+async fn find_limit(context: &Context, name: String, is_stale: bool) -> Result<LimitView, Problem> {
     let mut parts = name.splitn(2, '/');
     let checked = parts.try_for_each(check_limit_or_queue_name);
     checked.map_err(|reason| Problem::bad_value("limit_name", reason))?;
@@ -239,6 +302,6 @@ async fn limit_group(context: &Context, name: String, is_stale: bool) -> Result<
         },
     };
     let (page, slot) = query_limits(context, query, is_stale).await?;
-    let group = page.rows.into_iter().next().map(|limit| limit.group);
-    group.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchLimit, None, slot))
+    let limit = page.rows.into_iter().next();
+    limit.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchLimit, None, slot))
 }

@@ -1,18 +1,22 @@
 //! Statistics of a period, for some locks, a limit or a work queue.
 
-use super::reader::{CoverageBody, HistoryReader, format_time};
+use super::reader::{CoverageBody, HistoryReader, format_time, non_empty_text};
 use super::selection::selection_fields;
 use crate::context::Context;
 use crate::request::params::requests;
-use crate::response::json_document::documents;
+use crate::response::json_document::{documents, utf8_lossy};
 use crate::response::problem::HandlerResult;
 use std::time::Duration;
-use tenure_core::base::ids::TicketId;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::base::time::TimeOfDay;
+use tenure_core::protocol::closure::RefusalKind;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{Claim, LiveClaimQuery};
-use tenure_history::{ItemCounts, LockWaits, Percentiles, Period, Statistics, Step};
+use tenure_core::query::{LiveClaimQuery, LivePart};
+use tenure_core::wire::codes;
+use tenure_history::{
+    IntervalTotals, ItemCounts, LockWaits, Overlap, Percentiles, Period, RefusalGroup, Statistics,
+    Step,
+};
 use tenure_rt::clock::{self, millis};
 
 const PERIOD_DEFAULT: Duration = Duration::from_secs(3600);
@@ -20,14 +24,14 @@ const STEPS_DEFAULT: u32 = 60;
 
 requests! {
     StatisticsParams {
-        lock, prefix, selector, reserved, limit_name, queue, history_user, history_holder,
+        lock, prefix, selector, condition, reserved, limit_name, queue, history_user, history_holder,
         at, from, period_end, time_zone, steps, stale
     }
 }
 
 documents! {
     /// The statistics of a period.
-    struct StatisticsBody of(found: &Statistics, is_of_queue: bool, shortened: bool, coverage: CoverageBody) {
+    struct StatisticsBody of(found: &Statistics, is_of_queue: bool, shortened: bool, locks: Option<usize>, coverage: CoverageBody) {
         from: String = format_time(found.period.from),
         to: String = format_time(found.period.to),
         /// The requested period has too many events, so this one begins later.
@@ -57,9 +61,58 @@ documents! {
         /// The ten locks with the most waiting, with or without success.
         most_waited: Vec<LockWaitsBody> =
             found.most_waited.iter().map(|(lock, waits)| LockWaitsBody::of(lock, *waits)).collect(),
+        /// With `lock` or `labels`: the number of locks.
+        locks?: Option<usize>,
+        overlap: OverlapBody = OverlapBody::of(found.overlap),
+        /// The requests that a taint, a limit or a gate refused at once.
+        refused: u64 = found.refusals.count,
+        /// Their 100 largest groups.
+        refusals: Vec<RefusalGroupBody> = found.refusals.groups.iter().map(RefusalGroupBody::of).collect(),
+        /// There were too many different refusals, so some may be missing.
+        refusals_partial?: bool = found.refusals.is_partial,
         series: Vec<StepBody> = found.steps.iter().map(|step| StepBody::of(step, is_of_queue)).collect(),
         #[serde(flatten)]
         coverage: CoverageBody,
+    }
+
+    /// The intervals that overlap the period, with those that still last.
+    struct OverlapBody of(overlap: Overlap) {
+        /// A grant counts for each of its locks.
+        held: IntervalsBody = IntervalsBody::of(overlap.held),
+        /// A claim counts once.
+        waited: IntervalsBody = IntervalsBody::of(overlap.waited),
+        /// The times in which each lock had taints, a minimum time or a lock delay.
+        closed: IntervalsBody = IntervalsBody::of(overlap.closed),
+        /// There were too many to count all, or the start of a taint is unknown.
+        partial?: bool = overlap.is_partial,
+    }
+
+    /// The totals of some intervals.
+    struct IntervalsBody of(totals: IntervalTotals) {
+        count: u64 = totals.count,
+        /// The sum of their parts within the period.
+        total_ms: u64 = totals.total_ms,
+        /// The whole length of the longest.
+        longest_ms: u64 = totals.longest_ms,
+    }
+
+    /// The refusals of one user at one lock.
+    struct RefusalGroupBody of(group: &RefusalGroup) {
+        lock: String = group.lock.to_string(),
+        /// `tainted`, `limited` or `fence-behind`.
+        code: &'static str = match group.counts.kind {
+            RefusalKind::Tainted => codes::TAINTED.name,
+            RefusalKind::Limited => codes::LIMITED.name,
+            RefusalKind::FenceBehind => codes::FENCE_BEHIND.name,
+        },
+        user?: Option<String> = non_empty_text(&group.user).map(String::from),
+        /// The taints, the name of the limit, or the number of the gate.
+        reason: String = utf8_lossy(&group.reason).into(),
+        count: u64 = group.counts.count,
+        first: String = format_time(group.counts.first),
+        last: String = format_time(group.counts.last),
+        /// Up to ten of the latest names that the clients gave themselves.
+        holders: Vec<String> = group.holders.iter().map(|it| utf8_lossy(it).into()).collect(),
     }
 
     /// Durations in milliseconds. The percentiles are right to 1 %.
@@ -99,6 +152,8 @@ documents! {
         wait_p99_ms?: Option<u64> = step.wait.map(|it| it.p99),
         /// The waits that ended without a grant.
         failed_waits: u64 = step.failed_waits,
+        /// The requests that were refused at once.
+        refused: u64 = step.refused,
         /// The longest wait that ended, with or without a grant.
         longest_wait_ms?: Option<u64> = step.longest_wait_ms,
         /// With `queue`: the items that were finished.
@@ -127,27 +182,31 @@ pub(crate) async fn show_statistics(
     let live = LiveClaimQuery {
         filter: selection.claims.clone(),
         began: TimeOfDay::ZERO..=selection.period.to,
-        after: Claim::Ticket(TicketId::default()),
+        part: LivePart::Statistics,
         limit: HISTORY_PAGE_MAX,
     };
     let mut reader = HistoryReader::begin(&context, selection, Some(live)).await?;
     let period = period_until_now(reader.period(), has_start, reader.now());
     reader.set_period(period);
     let filter = reader.filter();
-    let live = reader.take_live_claims().waits;
-    let is_old = |ticket| live.claims()[&ticket].began < period.from;
-    let has_all_waits = !live.next_cursor().is_some_and(is_old);
+    let live = reader.take_live_claims();
+    let now = reader.now();
+    let lock_count = filter.lock_count();
+    let is_old = |ticket| live.waits.claims()[&ticket].began < period.from;
+    let has_all_waits = !live.waits.next_cursor().is_some_and(is_old);
     let steps = fields.steps.unwrap_or(STEPS_DEFAULT);
-    let (found, coverage) = reader
-        .search(move |view| view.statistics(&filter, period, steps, &live))
+    let searched = reader
+        .search(move |view| view.statistics(&filter, period, steps, &live, now))
         .await?;
+    let found = searched.found;
     let is_shortened = found.period != period;
-    let coverage = reader.describe_intervals(&coverage);
+    let coverage = reader.describe_intervals(&searched.coverage);
     let coverage = coverage.complete_only_if(!is_shortened && has_all_waits);
     Ok(reader.respond(&StatisticsBody::of(
         &found,
         is_of_queue,
         is_shortened,
+        lock_count,
         coverage,
     )))
 }

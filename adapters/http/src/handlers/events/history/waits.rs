@@ -12,12 +12,12 @@ use std::borrow::Cow;
 use tenure_core::base::ids::TicketId;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{Claim, ClaimEnd, LiveClaimQuery, LockWait, WaitPage, WaitPeriod};
+use tenure_core::query::{ClaimEnd, LiveClaimQuery, LivePart, LockWait, WaitPage, WaitPeriod};
 use tenure_rt::clock::millis;
 
 requests! {
     PastWaitParams {
-        lock, prefix, selector, reserved, limit_name, queue, history_user, history_holder,
+        lock, prefix, selector, condition, reserved, limit_name, queue, history_user, history_holder,
         at, from, period_end, time_zone, limit, cursor, stale
     }
 }
@@ -43,6 +43,7 @@ documents! {
         holder: Cow<'a, str> = utf8_lossy(&wait.holder),
         /// The authenticated user.
         user?: Option<Cow<'a, str>> = non_empty_text(&wait.user),
+        owner?: Option<Cow<'a, str>> = non_empty_text(&wait.owner),
         ticket: String = id.to_string(),
         began: String = format_time(wait.began),
         /// Absent while the claim waits.
@@ -66,16 +67,17 @@ pub(crate) async fn list_waits(context: Context, fields: Box<PastWaitParams>) ->
     let live = LiveClaimQuery {
         filter: selection.claims.clone(),
         began: TimeOfDay::ZERO..=period.to,
-        after: Claim::Ticket(cursor.after().unwrap_or_default()),
+        part: LivePart::Waits(cursor.after().unwrap_or_default()),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     };
     let mut reader = HistoryReader::begin(&context, selection, Some(live)).await?;
     let filter = reader.filter();
     let live = reader.take_live_claims().waits;
-    let (page, coverage) = reader
+    let searched = reader
         .search(move |view| view.find_waits(&filter, period, live))
         .await?;
+    let page = searched.found;
     let next = cursor.encode_next(&context, page.next_cursor().as_ref());
-    let coverage = reader.describe_intervals(&coverage);
+    let coverage = reader.describe_intervals(&searched.coverage);
     Ok(reader.respond(&PastWaitsBody::of(&page, reader.now(), next, coverage)))
 }
