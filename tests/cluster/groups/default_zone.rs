@@ -129,27 +129,22 @@ fn home_works_without_zones(groups: &Groups, api_key: &str) {
 }
 
 #[test]
-fn new_servers_of_home_copy_its_changes_after_default_has_moved() {
+fn a_server_copies_the_changes_of_home_after_default_has_moved() {
     let mut groups = Groups::home_only(&[]);
-    groups.operate(HOME, "user add early");
+    groups.add_two_home_servers();
     groups.add_group("perth", 1);
     groups.move_zones("default", "perth");
-    groups.operate(HOME, "user add late");
-    // After two snapshots, the log cannot bring these changes.
-    for user in ["ann", "bob"] {
+    // After these snapshots, its log does not bring the first change back.
+    for user in ["ann", "bob", "cid"] {
         groups.operate(HOME, &format!("user add {user}"));
-        groups.save_backup(HOME);
+        assert_eq!(groups.send(2, "GET /v1/snapshot", &[]).status, 200);
     }
-    groups.add_two_home_servers();
-    for server in [2, 3] {
-        wait_until("it has copied its gaps", || {
-            let metrics = groups.send(server, "GET /metrics", &[]).body;
-            metrics.contains("tenure_history_gaps{state=\"copying\"} 0")
-        });
-    }
-    groups.servers[HOME].kill();
-    wait_until("a new server lists the changes", || {
-        let changes = text(&groups.try_operate(2, "config history --from 1h").stdout);
-        changes.contains("user early") && changes.contains("user late")
+    groups.servers[2].kill();
+    std::fs::remove_dir_all(groups.data(2).join("history")).expect("its server has stopped");
+    groups.restart(2);
+    groups.wait_until_ready(2);
+    let request = "GET /v1/config/events?from=1h";
+    wait_until("it lists the first change", || {
+        groups.send(2, request, &[]).body.contains("user ann")
     });
 }
