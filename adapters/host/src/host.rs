@@ -75,9 +75,10 @@ impl NodeInterface for Node {
     }
 }
 
-const SUPERSEDED_ADVICE: &str = "The data is intact. To undo a restore, stop the restored servers for good, wait \
-    until their locks have ended, remove the file `superseded` from this data directory, and start again. Otherwise \
-    save the data with `tenure snapshot save FILE --data DIR`, then empty the data directory, and join the restored cluster";
+const SUPERSEDED_ADVICE: &str = "The data is intact: save it with `tenure snapshot save FILE --data DIR`. To undo a \
+    restore, stop the restored servers for good, and restore that file. If they have granted no lock and joined no \
+    groups, it is enough to remove the file `superseded` from this data directory. To keep the restore, empty the \
+    data directory, and join the restored cluster";
 
 /// Why a host stopped.
 #[derive(Debug, thiserror::Error)]

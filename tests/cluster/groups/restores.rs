@@ -441,6 +441,10 @@ fn a_freeze_covers_new_zones_and_outlasts_a_restart_and_a_move() {
         let answer = groups.send(HOME, &format!("PATCH /v1/config?{wrong}"), &[]);
         assert_eq!(answer.status, 400, "{wrong}");
     }
+    assert_eq!(
+        groups.send(HOME, "PUT /v1/zones/*?state=open", &[]).status,
+        400
+    );
     groups.add_group("perth", 1);
     groups.move_zones("shop", "perth");
     assert!(groups.lock_names("shop").is_empty());
@@ -449,7 +453,11 @@ fn a_freeze_covers_new_zones_and_outlasts_a_restart_and_a_move() {
     let shown = groups.operate(1, "config show").0;
     assert!(shown.contains("\nfreeze "), "{shown}");
     groups.operate(1, "config set freeze=off");
-    groups.operate(1, "config set freeze=off");
+    let warning = groups.operate(1, "config set freeze=off").1;
+    assert!(warning.contains("has no freeze"), "{warning}");
+    groups.operate(HOME, "zone late group=perth");
+    let refusal = groups.send(1, "POST /v1/zones/late/locks/a", &[]);
+    assert_eq!(refusal.json()["code"], "zone-closed");
     groups.fence_of_new_lock(HOME, "shop", "a");
 }
 

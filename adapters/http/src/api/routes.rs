@@ -362,7 +362,7 @@ operations! {
         "Quotas that are not given stay. `state` and `rate`, each in a request of its own, need an existing zone.",
         headers: CHANGES, in_example: &["locks", "by"];
     DELETE "/v1/zones/{zone}" removeZone, zone_settings::remove => Json(schema_for::<MarkBody>),
-        "Remove a zone", "It must be empty, and `draining` or `frozen`. The permissions in it are removed too.",
+        "Remove a zone", "It must be empty, and `draining`. The permissions in it are removed too.",
         headers: CHANGES, error_codes: &[codes::UNKNOWN_ZONE];
     GET "/v1/members" listMembers, config::show_members => Json(schema_for::<MembersBody>),
         "List the members",

@@ -1,5 +1,6 @@
 //! Requests about the shared configuration: read it, read its history, and change it.
 
+use crate::context::field_warnings::add_warnings;
 use crate::context::{Context, reply_to_problem};
 use crate::handlers::config::change::{
     format_config_hash, reject_other_fields, response_with_version_etag,
@@ -412,7 +413,16 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
         policy.leader_location = location.clone().unwrap_or(policy.leader_location);
         Ok(Change::Policy(policy))
     };
-    context.change_and_respond(fields.by, change).await
+    let ends_nothing =
+        fields.freeze.is_some() && context.config().shared().frozen_until().is_none();
+    let warning =
+        "this group has no freeze: that of another group is ended at one of its own servers";
+    let warnings = Vec::from_iter(ends_nothing.then(|| warning.to_owned()));
+    add_warnings(
+        context.change_and_respond(fields.by, change).await,
+        warnings,
+    )
+    .await
 }
 
 fn build_enforcement_change(

@@ -18,7 +18,8 @@ requests! {
 /// begin, and with `group` alone it creates the zone there.
 pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerResult {
     let name = context.path_name()?;
-    let (state, rate) = (fields.state, fields.rate);
+    let state = fields.state;
+    let rate = fields.rate;
     let [locks, tickets, sessions] = [fields.locks, fields.tickets, fields.sessions];
     let has_quota = [locks, tickets, sessions].iter().any(Option::is_some);
     if state.is_some() {
@@ -51,7 +52,17 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
             }
         }
         if let Some(access) = state {
-            return Ok(Change::Access { name, access });
+            let change = Change::Access { name, access };
+            let is_freeze_end =
+                shared.frozen_until().is_some() && change == Change::end_of_freeze();
+            return if is_freeze_end {
+                Err(Problem::bad_value(
+                    "state",
+                    "name one zone: only `freeze=off` ends the freeze of a restore",
+                ))
+            } else {
+                Ok(change)
+            };
         }
         if let Some(rate) = rate {
             return Ok(Change::Rate { name, rate });

@@ -33,7 +33,8 @@ pub enum OtherClusterError {
     #[error(
         "{0} has the data of a cluster that a restored one has replaced, or of a forgotten group: save it with \
          `tenure snapshot save FILE --data DIR`, then empty the directory, and join the restored cluster. To undo \
-         that restore, stop its servers for good, wait until its locks have ended, and remove {0}/{SUPERSEDED} instead"
+         that restore, stop its servers for good, and restore that file; if it has granted no lock and joined no groups, \
+         remove {0}/{SUPERSEDED} instead"
     )]
     Superseded(PathBuf),
     /// The server is to join another cluster than the one whose data it has.

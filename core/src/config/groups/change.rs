@@ -343,6 +343,10 @@ impl SharedConfig {
             }
         } else {
             self.create_or_update_zone(name, Quota::default())?;
+            // The lost cluster may have had this zone, and the freeze of its restore covers only home.
+            if self.frozen_until.is_some() {
+                self.set_zone_access(name, Access::Frozen)?;
+            }
         }
         let zone = self.zone_named(name).ok_or(ChangeConflict::NoSuchZone)?;
         self.directory.raise_owner(zone, owner);

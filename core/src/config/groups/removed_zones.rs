@@ -9,7 +9,7 @@
 
 use super::{Directory, GroupStage};
 use crate::base::ids::{Fence, ZoneId};
-use crate::config::{ChangeConflict, SharedConfig};
+use crate::config::{Access, ChangeConflict, SharedConfig};
 use alloc::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
@@ -49,6 +49,10 @@ impl SharedConfig {
             Err("the zone default cannot be removed")
         } else if !self.restricted.contains_key(&zone) {
             Err("the zone is open: close it first, with `tenure zone ZONE state=draining`")
+        } else if self.configured_access(zone) == Access::Frozen {
+            Err(
+                "the zone is frozen: if its group was lost, wait for the old leases; then run `tenure zone ZONE state=draining`",
+            )
         } else if self.directory.running_move().is_some() {
             Err("a move is running: wait until `tenure group ls` shows its end")
         } else if self.directory.stage_of(self.directory.owner_of(zone)) != GroupStage::Started {

@@ -46,6 +46,8 @@ fn only_home_removes_a_zone_and_only_a_closed_one_that_stays_in_a_running_group(
     };
     let (mut home, mut perth) = started();
     assert_refused(&mut home, "shop", "is open");
+    home.set_zone_access("shop", Access::Frozen).unwrap();
+    assert_refused(&mut home, "shop", "is frozen");
     drain(&mut home, "default");
     assert_refused(&mut home, "default", "cannot be removed");
     drain(&mut home, "shop");
