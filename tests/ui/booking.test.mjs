@@ -160,6 +160,21 @@ test("a double click with a lost answer books one device", async () => {
   assert.deepEqual((await read("locks?prefix=dev/")).locks.flatMap(({ holders }) => holders.map(({ owner }) => owner)), ["ann"]);
 });
 
+test("the dialog refuses a pattern, warns of an unknown name, and does not deny a booking whose answer was lost", async () => {
+  await show(bob, "");
+  await bob.getByRole("heading", { name: "Overview" }).waitFor();
+  await button(bob, "Book …").click();
+  await bob.getByLabel("System", { exact: true }).fill("staging/*");
+  assert.equal(await bob.locator('[name="name"]:invalid').count(), 1);
+  await bob.getByLabel("System", { exact: true }).fill("staging/07");
+  await bob.getByText("This name is in no pool.").waitFor();
+  let sent = 0;
+  const refusal = { status: 503, json: { code: "no-leader", outcome: "not_applied" } };
+  await bob.route(/name=staging%2F07/, (route) => (++sent === 1 ? route.fetch().then(() => route.abort()) : route.fulfill(refusal)));
+  await complete(bob, { Reason: "demo" }, ["Book"], "There was no answer in time.");
+  await bob.getByRole("list", { name: "Your bookings" }).getByText("staging/07").waitFor();
+});
+
 test("a prefix is frozen and thawed, and others see by whom, when and why", async () => {
   for (const page of [ann, bob]) await show(page, "");
   await press(bob, "Freeze …");

@@ -216,7 +216,7 @@ onPage("ages grow while nothing happens", "lock/idle", async (page) => {
   await page.getByRole("table", { name: "Holders" }).getByRole("cell", { name: "carol" }).waitFor();
   await until(async () => (await server.ask("GET", "/v1/locks/idle")).holders[0].held_ms > 1000);
   // Other answers may be on their way, from when it was taken.
-  const isOlder = async (response) => /locks\/idle/.test(response.url()) && (await response.json()).holders[0]?.held_ms > 1000;
+  const isOlder = async (response) => /locks\/-\?.*name=idle/.test(response.url()) && (await response.json()).holders[0]?.held_ms > 1000;
   const asked = page.waitForResponse(isOlder);
   let isAnswered = false;
   await Promise.all([

@@ -173,6 +173,18 @@ test("jobs that wait for a busy pool are no deadlock, and each is one line of th
   assert.equal(await page.getByRole("button", { name: "waited for" }).count(), 2);
 });
 
+test("a narrow user sees a freeze above another, and the waiting job that it refused", async () => {
+  await server.take("site/web/a", { ttl: "1h" });
+  await server.wait("site/web/a", { holder: "queued-job" });
+  for (const [prefix, set] of [["site/", "freeze=outer"], ["site/web/", "hold=inner"]]) await server.ask("POST", "/v1/locks:taint", { prefix, set });
+  const own = await openPage(browser, server, "lock/site%2Fweb%2Fa", { extraHTTPHeaders: await addUser("web", "lock site/web/*") });
+  await own.locator(".notice", { hasText: /hold=inner.*freeze=outer/ }).waitFor();
+  await own.getByRole("link", { name: "Overview" }).click();
+  await own.getByRole("listitem").filter({ hasText: "freeze=outer set" }).getByRole("link", { name: "Who was refused" }).click();
+  await row("Refused claims", "while waiting queued-job", own).waitFor();
+  await own.context().close();
+});
+
 test("a blank prefix does not freeze all locks", async () => {
   await show("");
   await page.getByRole("button", { name: "Freeze …" }).click();

@@ -43,8 +43,8 @@ export function Lock({ name: lock, params }) {
 }
 
 function Taints({ lock }) {
-  const taints = taintsOf(lock);
-  const origins = useTaintOrigins({ lock: lock.lock }, taints);
+  const origins = useTaintOrigins({ lock: lock.lock }, taintsOf(lock));
+  const taints = taintsOf(lock, origins);
   return taints.length > 0 && html`<div class="notice">
     ${taints.map((taint) => html`<p><${TaintText} taint=${taint} origins=${origins} /></p>`)}
     <p class="note">Only claims that tolerate these taints get this lock.</p>

@@ -25,7 +25,8 @@ export function sendChange({ method, path, form = {}, fence }) {
   // `randomUUID` exists only on pages with TLS.
   const key = crypto.getRandomValues(new Uint32Array(4)).join("-");
   const send = () => ask(path, form, { "idempotency-key": key, ...(fence && { "if-match": `"${fence}"` }) }, method);
-  return send().catch((problem) => (isOutcomeUnknown(problem) ? send() : Promise.reject(problem)));
+  // A failure of the second attempt says nothing about the first.
+  return send().catch((problem) => (isOutcomeUnknown(problem) ? send().catch(() => Promise.reject(problem)) : Promise.reject(problem)));
 }
 
 /**

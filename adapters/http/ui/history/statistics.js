@@ -49,6 +49,7 @@ import { formatDateTime } from "./times.js";
  * @property {number} [locks] how many a lock or a pool has
  * @property {number} [refused]
  * @property {import("./refusals.js").Refusal[]} [refusals]
+ * @property {boolean} [refusals_partial] whether a flood left some of them without their lock
  */
 
 const NO_OVERLAP = { total_ms: 0, longest_ms: 0 };
@@ -115,7 +116,7 @@ function figuresOfLocks(statistics) {
   const waitEnd = longestWait === wait?.max ? "until its grant" : longestWait === failedWait?.max ? "without a grant" : "ends later";
   const skipped = refusals.filter(isSkip).reduce((sum, { count }) => sum + count, 0);
   const capacityMs = locks * (Date.parse(statistics.to) - Date.parse(statistics.from));
-  const share = (/** @type {Overlap} */ { total_ms: ms }) => `${overlap.partial ? "≥ " : ""}${Math.round((100 * ms) / capacityMs)}%`;
+  const share = (/** @type {Overlap} */ { total_ms: ms }) => `${overlap.partial ? "about " : ""}${Math.round((100 * ms) / capacityMs)}%`;
   const causes = [timedOut && `${number(timedOut)} timed out`, unknown && `${number(unknown)} not recorded`];
   return [
     capacityMs > 0 && ["Utilisation", share(overlap.held), overlap.closed.total_ms > 0 && `${share(overlap.closed)} closed`],

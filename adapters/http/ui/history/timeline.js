@@ -2,7 +2,6 @@
 
 import { html } from "../common/html.js";
 import { useEffect, useMemo, useRef, useState } from "../vendor/preact.js";
-import { usePastClaims } from "./claim-reader.js";
 import { IncompleteNote, missingPeriods } from "./coverage.js";
 import { MOVES } from "./gestures.js";
 import { movePeriod, paramsOfPeriod, setParams } from "./range.js";
@@ -12,18 +11,19 @@ import { TimelinePlot } from "./timeline-plot.js";
 import { arrange, overlaps } from "./timeline-rows.js";
 import { formatDateTime, formatIsoPeriod, MINUTE, SECOND } from "./times.js";
 
+/** @import { Claims } from "./claim-reader.js" */
 /** @import { Move } from "./gestures.js" */
 /** @import { Period, Range } from "./range.js" */
-/** @import { Scope } from "./requests.js" */
+/** @import { Result, Scope } from "./requests.js" */
 
 /** A gesture changes the address, and so causes requests, only after this time without movement. */
 const SETTLE_MS = 200;
 /** A click chooses a minute or a second if the period has at least this many, so that it is as wide as a few pixels. */
 const PICKED_UNITS_MIN = 200;
 
-/** @param {{ scope: Scope, range: Range, moment?: Period }} props `moment` is the chosen time */
-export function Timeline({ scope, range, moment }) {
-  const { body, problem, isOld } = usePastClaims(scope, range.query, range.isLive);
+/** @param {{ scope: Scope, range: Range, claims: Result<Claims>, moment?: Period }} props `moment` is the chosen time */
+export function Timeline({ scope, range, claims, moment }) {
+  const { body, problem, isOld } = claims;
   const [period, move] = useMovablePeriod(range);
   const { rows, others } = useMemo(
     () => arrange([...(body?.grants ?? []), ...(body?.waits ?? []), ...(body?.closures ?? [])].filter((claim) => overlaps(claim, range)), range),

@@ -3,6 +3,7 @@
 import { html } from "../common/html.js";
 import { useLive } from "../live.js";
 import { Field } from "../parts.js";
+import { usePastClaims } from "./claim-reader.js";
 import { AtThisTime, useMoment } from "./moment.js";
 import { PastEvents, RememberedEvents } from "./past-events.js";
 import { RangePicker, RangeTitle } from "./range-picker.js";
@@ -13,7 +14,6 @@ import { Charts, MostWaited, StatisticsFigures, StatisticsNote, useStatistics } 
 import { Timeline } from "./timeline.js";
 
 /** @import { Params } from "../common/api.js" */
-/** @import { Range } from "./range.js" */
 /** @import { Scope } from "./requests.js" */
 
 /** @param {{ params: Params }} props */
@@ -36,6 +36,8 @@ export function HistorySection({ scope: locks, title = "History", params, hasTim
   useLive();
   const scope = hasTimeline ? { ...locks, holder: params.holder, user: params.user } : locks;
   const range = readRange(params, serverNow());
+  const moment = useMoment(scope, hasTimeline ? params.at : undefined);
+  const claims = usePastClaims(scope, hasTimeline ? range.query : undefined, range.isLive);
   const result = useStatistics(scope, range);
   const statistics = result.body;
   return html`<div class="history">
@@ -45,11 +47,13 @@ export function HistorySection({ scope: locks, title = "History", params, hasTim
       <${RangeTitle} range=${range} />
       <${RangePicker} scope=${scope} range=${range} />
     </div>
-    ${hasTimeline && html`<${Claims} scope=${scope} range=${range} at=${params.at} />`}
+    ${hasTimeline && html`
+      <${AtThisTime} scope=${scope} at=${params.at} moment=${moment} range=${range} />
+      <${Timeline} scope=${scope} range=${range} claims=${claims} moment=${moment.period} />`}
     <${StatisticsNote} result=${result} range=${range} hasTimeline=${hasTimeline} />
     ${statistics && html`<div class="history" aria-busy=${result.isOld}>
       <${StatisticsFigures} statistics=${statistics} oldestItemMs=${range.query.to ? 0 : oldestItemMs} />
-      <${Refusals} statistics=${statistics} isBrief=${!hasTimeline} />
+      <${Refusals} statistics=${statistics} waits=${claims.body?.waits.filter(({ to }) => to <= range.to)} isBrief=${!hasTimeline} />
       <${Charts} statistics=${statistics} />
       ${scope.prefix !== undefined && html`<${MostWaited} statistics=${statistics} />`}
     </div>`}
@@ -66,14 +70,6 @@ function Filters({ scope }) {
     ${field("holder", "Holder contains", "runner-14")}
     ${field("user", "User", "ci")}
   </search>`;
-}
-
-/** @param {{ scope: Scope, range: Range, at?: string }} props */
-function Claims({ scope, range, at }) {
-  const moment = useMoment(scope, at);
-  return html`
-    <${AtThisTime} scope=${scope} at=${at} moment=${moment} range=${range} />
-    <${Timeline} scope=${scope} range=${range} moment=${moment.period} />`;
 }
 
 /**

@@ -8,11 +8,12 @@ import { html } from "../../common/html.js";
 import { pathOf, quote } from "../../common/names.js";
 import { isPrefixPermitted } from "../../common/permissions.js";
 import { PrefixLink } from "../../common/widgets.js";
+import { formatRfc3339, MINUTE } from "../../history/times.js";
 import { Trouble } from "../../parts.js";
 import { findOrigin, taintsOf, TaintText, ThawDialog, useTaintOrigins } from "../sharing/taints.js";
 
 /**
- * @import { Answer, Lock, LockPage, Me } from "../../common/api.js"
+ * @import { Answer, Lock, LockPage, Me, Request } from "../../common/api.js"
  * @import { OpenDialog } from "../../common/hooks.js"
  * @import { Taint } from "../sharing/taints.js"
  */
@@ -28,10 +29,9 @@ export function Freezes({ me, openDialog }) {
   /** @type {Answer<LockPage>} */
   const listed = useAnswer(withParams("/v1/locks", { selector: "_prefix = any", limit: PAGE_MAX }));
   const paths = permittedPaths(me);
-  /** @type {Answer<Lock[]>} */
-  const inherited = useAnswer(JSON.stringify(paths), { read: (_, request) => Promise.all(paths.map((path) => /** @type {Promise<Lock>} */ (request(addressOf(path))))) });
+  const inherited = useAnswer(JSON.stringify(paths), { read: (_, request) => Promise.all(paths.map((path) => readTaints(path, request))) });
   const failed = [listed, inherited].find((answer) => answer.problem && !isHidden(answer));
-  const found = [...(listed.body?.locks ?? []), ...(inherited.body ?? [])].flatMap(taintsOf).filter(({ prefix }) => prefix !== undefined);
+  const found = [...(listed.body?.locks.map((lock) => taintsOf(lock)) ?? []), ...(inherited.body ?? [])].flat().filter(({ prefix }) => prefix !== undefined);
   const freezes = [...new Map(found.map((taint) => [`${taint.prefix} ${taint.name}`, taint]))].sort(([a], [b]) => (a < b ? -1 : 1));
   if (!freezes.length && !failed) return null;
   return html`<section class="freezes notice">
@@ -46,7 +46,9 @@ function Freeze({ taint, openDialog }) {
   const { lock, prefix = "" } = taint;
   // The history has the freeze under each path that it covers.
   const origins = useTaintOrigins({ lock: quote(pathOf(lock) ?? (prefix || "/")) }, [taint]);
-  const from = findOrigin(taint, origins)?.began;
+  const began = findOrigin(taint, origins)?.began;
+  // The waits that the freeze ended lie before it.
+  const from = began && formatRfc3339(Date.parse(began) - MINUTE);
   return html`<li>
     <p><${PrefixLink} prefix=${prefix} /> <${TaintText} taint=${taint} origins=${origins} hasPrefix=${false} /></p>
     <a href=${withParams("#/history", { prefix, from })}>Who was refused</a>
@@ -64,4 +66,14 @@ function permittedPaths(me) {
   if (patterns.includes("*")) return [];
   const paths = patterns.filter((pattern) => !pattern.startsWith("{")).map((pattern) => pattern.replace(/\*$/, ""));
   return [...new Set(paths)].slice(0, RIGHTS_CHECKED_MAX);
+}
+
+/** @type {(path: string, request: Request) => Promise<Taint[]>} */
+async function readTaints(path, request) {
+  /** @type {Lock} */
+  const lock = await request(addressOf(path));
+  if (!lock.tainted_prefix) return [];
+  // Without the history's answer, the nearest freeze is still known.
+  const { closures } = await request(withParams("/v1/history/closures", { lock: path, at: "now" })).catch(() => ({ closures: [] }));
+  return taintsOf(lock, closures);
 }

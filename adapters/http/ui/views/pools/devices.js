@@ -44,7 +44,7 @@ export function Devices({ labels, params }) {
   /** @type {Answer<TicketPage>} */
   const tickets = useAnswer(`/v1/tickets?limit=${PAGE_MAX}`);
   const jobs = tickets.body?.tickets.filter((ticket) => candidatesOf(ticket).some((lock) => names.has(lock))) ?? [];
-  const origins = useTaintOrigins({ labels }, devices.flatMap(taintsOf));
+  const origins = useTaintOrigins({ labels }, devices.flatMap((device) => taintsOf(device)));
   const [dialog, openDialog] = useDialog();
   /** @param {Status} status */
   const total = (status) => number(devices.filter((device) => statusOf(device) === status).length);

@@ -104,7 +104,16 @@ function SystemInput() {
   /** @type {Answer<LockPage>} */
   const { body } = useAnswer(withParams("/v1/locks", { labels: HAS_LABELS, limit: PAGE_MAX }), { followsEvents: false });
   const free = body?.locks.filter(mayBook).map(({ lock }) => lock) ?? [];
-  return html`<${RequiredInput} label="System" name="name" list="free-systems" autocapitalize="off" placeholder=${free[0] ?? `${permittedPrefixes("lock")[0] || "staging/"}1`} />
+  const [name, setName] = useState("");
+  const isUnknown = name && body && !body.locks.some(({ lock }) => lock === name);
+  /** @param {{ target: HTMLInputElement }} event */
+  const onInput = ({ target }) => {
+    target.setCustomValidity(target.value.trim().endsWith("*") ? "Name one system, without *. To book any free one, open Pools." : "");
+    setName(target.value.trim());
+  };
+  return html`<${RequiredInput} label="System" name="name" list="free-systems" autocapitalize="off" onInput=${onInput}
+      placeholder=${free[0] ?? `${permittedPrefixes("lock")[0] || "staging/"}1`} />
+    <p class="input-note warning" aria-live="polite">${isUnknown && "This name is in no pool. Check its spelling: any name can be booked."}</p>
     <datalist id="free-systems">${free.map((lock) => html`<option value=${lock} />`)}</datalist>`;
 }
 

@@ -19,17 +19,19 @@ import { LockName } from "../../parts.js";
  */
 
 /**
- * @param {Lock} lock
+ * @param {Lock} lock It names only its longest tainted prefix.
+ * @param {ClosureBody[]} [closures] Those of this lock, which have the shorter ones.
  * @returns {Taint[]}
  */
-export function taintsOf({ lock, written, tainted_prefix: inherited }) {
-  return [{ prefix: reservedText(lock, "_prefix"), taints: written?.taints }, inherited].flatMap((source) => [...pairsOf(source?.taints ?? "")]
+export function taintsOf({ lock, written, tainted_prefix: inherited }, closures = []) {
+  const outer = closures.filter(({ prefix, ended }) => !ended && inherited && prefix !== undefined && prefix.length < inherited.prefix.length);
+  return [{ prefix: reservedText(lock, "_prefix"), taints: written?.taints }, inherited, ...outer].flatMap((source) => [...pairsOf(source?.taints ?? "")]
     .map(([name, value]) => ({ lock, prefix: source?.prefix, name, text: `${name}=${plainValue(value)}` })));
 }
 
 /** @type {(scope: Scope, taints: Taint[]) => ClosureBody[]} */
 export function useTaintOrigins(scope, taints) {
-  const options = { isLive: false, version: JSON.stringify(taints), list: { name: "closures", max: 1000 } };
+  const options = { isLive: scope.lock !== undefined, version: JSON.stringify(taints), list: { name: "closures", max: 1000 } };
   /** @type {Result<{ closures: ClosureBody[] }>} */
   const { body } = useHistory("/v1/history/closures", scope, taints.length ? { at: "now" } : undefined, options);
   return body?.closures ?? [];
