@@ -181,7 +181,7 @@ const freeze = (hasText) => page.getByRole("list", { name: "Freezes" }).getByRol
 for (const [incident, findCause, link, tableName, victims] of [
   ["forgotten booking", () => row("Long waits", "staging/1 bob · load test"), "staging/1", "Queue", VICTIMS.booking],
   ["forgotten freeze", () => freeze('deploy/mobile/* freeze="store review" set by rita, today 13:45'), "Who was refused", "Refused claims", VICTIMS.freeze],
-  ["broken pool", () => row("Long waits", 'pool kind=android 7 of 8 tainted: broken="usb hub"'), "kind=android", "Waiting jobs", VICTIMS.pool],
+  ["broken pool", () => row("Long waits", 'pool kind=android 7 of 8 tainted: broken="usb hub" the rest serves …/shop/mobile/-/jobs/882390'), "kind=android", "Waiting jobs", VICTIMS.pool],
   ["throttled tenant", () => row("Full limits", "api-calls · acme 2 of 2 per 1h"), "api-calls", "Refused claims", VICTIMS.rate],
   ["poisoned item", () => row("Stuck items", /^invoices item \d+ ?, 2 attempts: KeyError: vat_id .* 4$/), "invoices", "Items", VICTIMS.item],
 ]) {
@@ -198,7 +198,8 @@ test("a starving pool does not blame its last device, and its history has each w
   await page.locator(".graph .limit", { hasText: "pool kind=android 7 of 8 tainted" }).waitFor();
   assert.doesNotMatch(await page.locator("main").textContent(), /pixel-8|882390/);
   await show(`pools?labels=kind=android&from=${timeOfDay("14:45")}&to=${timeOfDay("14:55")}`);
-  await page.getByRole("region", { name: "Statistics" }).filter({ hasText: /Utilisation 1[23]% 8[78]% closed.*Longest wait 2\d min.*Longest hold [23]\d min/ }).waitFor();
+  // The wait and the hold began at 14:33 and 14:30, and grow while the tests run.
+  await page.getByRole("region", { name: "Statistics" }).filter({ hasText: /Utilisation 1[23]% 8[78]% closed.*Longest wait [2-5]\d min.*Longest hold [2-5]\d min/ }).waitFor();
   await page.getByRole("button", { name: 'closed by broken="usb hub", still in force' }).nth(6).waitFor();
   assert.equal(await page.getByRole("button", { name: "waited for" }).count(), VICTIMS.pool.length);
 });

@@ -134,7 +134,7 @@ function LongWaits({ waits, elapsedMs }) {
 
 /** @param {Ticket} ticket */
 function describeBlockers({ blocked_by: blockers, tainted, pool }) {
-  if (pool?.isMostlyTainted) return html`<span class="danger">${pool.state}</span>`;
+  if (pool?.isMostlyTainted) return html`<span class="danger">${pool.state}</span> ${blockers.length > 0 && html`<span class="note">the rest serves ${firstNames(blockers)}</span>`}`;
   if (pool) return html`${firstNames(blockers)} <span class="note">${pool.state}</span>`;
   const names = blockers.map((client) => (client.fence ? client : { holder: `${shortenPath(client.holder)} (ahead in the queue)` }));
   return tainted || names.length ? firstNames(tainted ? [{ holder: "a taint" }, ...names] : names) : html`<span class="soft">no client</span>`;
