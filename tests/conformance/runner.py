@@ -301,6 +301,23 @@ class Run:
         await self.test("node::examples", lambda: self.examples("js", *MANUAL))
         await self.test("node::readme", lambda: self.examples("js", NODE / "README.md"))
         await self.programs("node", self.node_program)
+        await self.test("node::github_action", self.github_action)
+
+    async def github_action(self) -> None:
+        """It runs in the clone, as on a runner, and changes the users of a server of its own."""
+        with tempfile.TemporaryDirectory() as folder:
+            cluster = Cluster(Path(folder), 1, tls=True)
+            try:
+                await cluster.start()
+                assert cluster.admin_key
+                await self.output(
+                    *("node", "--test", "--test-force-exit", NODE / "action/test/action.test.mjs"),
+                    ACTION_SERVER=f"127.0.0.1:{cluster.ports[0] + 1}",
+                    ACTION_ADMIN_KEY=cluster.admin_key,
+                    TENURE=os.environ["TENURE"],
+                )
+            finally:
+                cluster.stop()
 
     async def java_checks(self) -> None:
         """The examples get only an address and a key."""

@@ -1,0 +1,50 @@
+name: Tenure lock
+description: Holds a lock, a device of a pool or a permit until the job ends.
+inputs:
+    endpoints:
+        description: The servers' addresses, with commas. By default TENURE_ENDPOINTS.
+    api-key:
+        description: The API key. By default TENURE_API_KEY.
+    zone:
+        description: The zone. By default TENURE_ZONE.
+    lock:
+        description: The name of the lock.
+    labels:
+        description: Instead of a lock, the labels of a pool, such as kind=android.
+    capacity:
+        description: Makes the lock a semaphore with this many permits, and takes one.
+    wait:
+        description: How long to wait. 0 tries once.
+        default: forever
+    ttl:
+        description: How long the lock outlasts a dead runner. At least 10s.
+        default: 30s
+    holder:
+        description: The name that others see. By default the URL of the run.
+    newest:
+        description: NAME=NUMBER. The run is outdated if a higher number arrives before it gets the lock.
+    if-outdated:
+        description: With skip, the step of an outdated run passes without the lock.
+        default: fail
+    owner:
+        description: The name under which several jobs hold the lock.
+    keep:
+        description: How long to keep the lock after this job, for the owner's next job.
+    fence:
+        description: Continues the owner's grant with this fencing token, instead of taking the lock.
+    # The runner evaluates defaults again for the post step (actions/runner, ActionRunner.cs).
+    job-status:
+        description: Tells the post step how the job ended. Do not set it.
+        default: ${{ job.status }}
+outputs:
+    acquired:
+        description: Whether the job got the lock, as true or false.
+    lock:
+        description: The name of the lock or the device.
+    fence:
+        description: The fencing token.
+runs:
+    using: node24
+    main: main.mjs
+    post: post.mjs
+    post-if: always()

@@ -1,0 +1,87 @@
+// Reads and checks the inputs of action.yml.
+import { Client } from "../dist/cjs/index.js";
+import { DAY_MS, timeoutMillis } from "../dist/cjs/time.js";
+import { command, input, variable } from "./runner.mjs";
+
+/** A renewal needs time to try several servers, for 2 s each. */
+const LEASE_MS = { min: 10_000, max: 30 * DAY_MS };
+const HOLDER_BYTES_MAX = 128;
+const NEEDS = { capacity: ["lock"], keep: ["owner"], fence: ["lock", "owner"] };
+
+/** @typedef {ReturnType<typeof readInputs>} Inputs */
+/** @typedef {{ gate: string, number: number }} Run */
+
+/** Masks the API key, which need not come from a secret, and makes a client. */
+export function connect() {
+    const apiKey = input("api-key");
+    for (const key of [apiKey, process.env["TENURE_API_KEY"]?.trim()]) if (key) command("add-mask", key);
+    const logger = { warn: (/** @type {string} */ text) => command("warning", text) };
+    return new Client({ endpoints: input("endpoints"), apiKey, zone: input("zone"), logger });
+}
+
+export function readInputs() {
+    const lock = input("lock");
+    const labels = input("labels");
+    if (!lock === !labels) throw new Error("give exactly one of the inputs lock and labels");
+    if (lock?.includes("\n")) throw new Error("lock has several lines: use one step for each lock");
+    for (const [name, others] of Object.entries(NEEDS)) {
+        if (input(name) && !others.every(input)) throw new Error(`${name} needs ${others.join(" and ")} too`);
+    }
+    const ifOutdated = input("if-outdated");
+    if (ifOutdated && !["fail", "skip"].includes(ifOutdated))
+        throw new Error(`if-outdated is "${ifOutdated}": write fail or skip`);
+    return {
+        lock,
+        labels,
+        capacity: optional("capacity", positive),
+        wait: optional("wait", duration) ?? Infinity,
+        ttl: optional("ttl", leaseMillis) ?? 30_000,
+        holder: input("holder") ?? runUrl().slice(-HOLDER_BYTES_MAX),
+        newest: optional("newest", parseRun),
+        skipsOutdated: ifOutdated === "skip",
+        owner: input("owner"),
+        keep: optional("keep", leaseMillis),
+        fence: optional("fence", positive),
+    };
+}
+
+function runUrl() {
+    return `${variable("GITHUB_SERVER_URL")}/${variable("GITHUB_REPOSITORY")}/actions/runs/${variable("GITHUB_RUN_ID")}`;
+}
+
+/** @type {<T>(name: string, parse: (name: string, text: string) => T) => T | undefined} */
+function optional(name, parse) {
+    const text = input(name);
+    return text === undefined ? undefined : parse(name, text);
+}
+
+/** @type {(name: string, text: string) => number} */
+function positive(name, text) {
+    if (/^[1-9]\d*$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+    throw new Error(`${name} is "${text}": give a whole number above 0`);
+}
+
+/** @type {(name: string, text: string) => number} */
+function duration(name, text) {
+    try {
+        return timeoutMillis(name, text);
+    } catch {
+        throw new Error(`${name} is "${text}": give a time with units, such as 1m30s`);
+    }
+}
+
+/** @type {(name: string, text: string) => number} */
+function leaseMillis(name, text) {
+    const ms = duration(name, text);
+    if (ms >= LEASE_MS.min && ms <= LEASE_MS.max) return ms;
+    throw new Error(`${name} is "${text}": give a time from 10s to 30d`);
+}
+
+/** @type {(name: string, text: string) => Run} */
+function parseRun(name, text) {
+    const [, gate, number] = /^(.*\S)\s*=\s*(\d+)$/.exec(text) ?? [];
+    if (!gate || !number) throw new Error(`${name} is "${text}": write NAME=NUMBER`);
+    if (gate === input("lock")) throw new Error(`${name} needs another name than the lock`);
+    if (input("fence")) throw new Error(`${name} has no effect with fence: give it to the job that takes the lock`);
+    return { gate, number: positive(`the number of ${name}`, number) };
+}

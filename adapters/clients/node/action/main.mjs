@@ -1,0 +1,78 @@
+// The main step: takes the lock, and leaves a process behind that renews it.
+import { spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { closeSync, openSync, readFileSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Outdated, claim, passGate } from "./claim.mjs";
+import { release, renew } from "./grant.mjs";
+import { connect, readInputs } from "./inputs.mjs";
+import { cancellation, command, failStep, findWorker, log, messageOf, save, variable } from "./runner.mjs";
+
+/**
+ * Returns after the first renewal. The renewer has none of the step's streams, or the runner would wait 5 s and kill
+ * the step's process tree (ProcessInvoker.cs). It is detached, or on Windows it would end with this process.
+ * It inherits RUNNER_TRACKING_ID, by which the runner kills it after the job on all systems (JobExtension.cs).
+ * @type {(state: import("./grant.mjs").State, signal: AbortSignal) => Promise<void>}
+ */
+async function startRenewer(state, signal) {
+    const errors = openSync(state.file, "ax", 0o600);
+    const child = spawn(process.execPath, [join(dirname(fileURLToPath(import.meta.url)), "renewer.mjs")], {
+        env: { ...process.env, STATE_lock: JSON.stringify(state) },
+        stdio: ["ignore", "ignore", errors, "ipc"],
+        detached: true,
+        windowsHide: true,
+    });
+    closeSync(errors);
+    try {
+        const [event] = await Promise.race([once(child, "message", { signal }), once(child, "exit")]);
+        if (event !== "renewed") throw new Error(`cannot renew the lock: ${readFileSync(state.file, "utf8").trim()}`);
+    } finally {
+        if (child.connected) child.disconnect();
+        child.unref();
+    }
+}
+
+/** @type {(client: import("../dist/cjs/index.js").Client, inputs: import("./inputs.mjs").Inputs) => Promise<void>} */
+async function hold(client, inputs) {
+    const file = join(variable("RUNNER_TEMP"), `tenure-${randomUUID()}.log`);
+    const worker = findWorker();
+    const signal = cancellation(worker);
+    const grant = await claim(client, inputs, signal);
+    const state = { grant, ttl: inputs.ttl, keep: inputs.keep, worker, file };
+    // On a busy machine the renewer is slow to start. Its first renewal reports any failure.
+    const renewals = setInterval(() => renew(client, grant, state.ttl, signal).catch(() => {}), state.ttl / 3);
+    try {
+        if (inputs.newest) await passGate(client, inputs.newest, signal);
+        await startRenewer(state, signal);
+        save("GITHUB_STATE", "lock", JSON.stringify(state));
+    } catch (error) {
+        rmSync(file, { force: true });
+        // No work has begun under a new grant. Other jobs may rely on a continued one.
+        if (grant.token) await release(client, grant).catch((cause) => command("warning", messageOf(cause)));
+        throw error;
+    } finally {
+        clearInterval(renewals);
+    }
+    save("GITHUB_OUTPUT", "lock", grant.lock);
+    save("GITHUB_OUTPUT", "fence", String(grant.fence));
+    save("GITHUB_OUTPUT", "acquired", "true");
+    log(`holding ${grant.lock} with the fencing token ${grant.fence}`);
+}
+
+async function main() {
+    const client = connect();
+    save("GITHUB_OUTPUT", "acquired", "false");
+    const inputs = readInputs();
+    try {
+        await hold(client, inputs);
+    } catch (error) {
+        if (!(error instanceof Outdated && inputs.skipsOutdated)) throw error;
+        log(error.message);
+    } finally {
+        await client.close(); // waits until a cancelled claim is withdrawn
+    }
+}
+
+await main().catch(failStep);

@@ -1,0 +1,246 @@
+// Runs the action against a server with TLS, as a user who may only lock deploy/*. TENURE names the program.
+// ACTION_SERVER has the server's endpoint, and ACTION_ADMIN_KEY the API key of an admin.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+import { setTimeout } from "node:timers/promises";
+import { promisify } from "node:util";
+import { Client } from "../../dist/cjs/index.js";
+import { readInputs } from "../inputs.mjs";
+import { Job, example } from "./job.mjs";
+
+/** @import { Values } from "./job.mjs" */
+
+/** Only for the tests that wait for a lease to run out. */
+const SHORT = { ttl: "10s" };
+const RUN_URL = "https://github.example/shop/web/actions/runs/7";
+
+/** @type {(name: string) => string} */
+const setting = (name) => process.env[name] ?? assert.fail(`set ${name}, or use \`tests/conformance/run node\``);
+const root = mkdtempSync(join(tmpdir(), "tenure-action-"));
+process.on("exit", () => rmSync(root, { recursive: true }));
+const place = { TENURE_ENDPOINTS: setting("ACTION_SERVER"), HOME: root, TENURE_CLIENT_FILE: join(root, "client.toml") };
+writeFileSync(place.TENURE_CLIENT_FILE, "");
+const admin = new Client({ endpoints: place.TENURE_ENDPOINTS, apiKey: setting("ACTION_ADMIN_KEY"), zone: "default" });
+
+/** @param {string[]} words */
+async function tenure(...words) {
+    const env = { ...place, TENURE_API_KEY: setting("ACTION_ADMIN_KEY") };
+    return (await promisify(execFile)(setting("TENURE"), words, { env })).stdout.trim();
+}
+
+const key = await tenure("user", "add", "action", "--allow", "lock deploy/*");
+/** @type {(inputs: Values, variables?: Values) => Job} */
+const job = (inputs, variables) => new Job(root, { ...place, TENURE_API_KEY: key, ...variables }, inputs);
+/** @type {(lock: string, verb: string, body?: object) => Promise<unknown>} */
+const change = (lock, verb, body) => admin.request("POST", `locks/${lock}:${verb}`, { body });
+/** @type {(lock: string) => Promise<void>} */
+const assertFree = async (lock) => assert.equal((await admin.inspect(lock)).state, "free");
+/** @type {(job: Job) => Promise<boolean>} */
+const holds = ({ outputs }) => admin.verify(outputs.lock ?? "", Number(outputs.fence));
+
+/** @type {(lock: string, isReached: (state: import("../../dist/cjs/index.js").LockState) => boolean) => Promise<void>} */
+async function until(lock, isReached) {
+    while (!isReached(await admin.inspect(lock))) await setTimeout(200);
+}
+
+/** Returns when a lease with the short ttl, begun at the call, has expired.
+ * @param {string} clock */
+async function outlastTtl(clock) {
+    await admin.lock(clock, { ...SHORT, renew: false });
+    await (await admin.lock(clock)).release();
+}
+
+function lifetimes() {
+    test("the lock is renewed while the job lives, also after the post step of a cancelled one", async () => {
+        const run = await job({ lock: "deploy/long", ...SHORT }).main();
+        await run.post({ status: "cancelled" });
+        await outlastTtl("action/long");
+        assert.ok(await holds(run));
+    });
+    test("in a container, the renewals outlast the parent of the step", async () => {
+        const run = await job({ lock: "deploy/container", ...SHORT }).main({ parent: "sh" });
+        run.kill("SIGKILL");
+        await outlastTtl("action/container");
+        await run.post();
+    });
+    test("the lock of a killed runner expires", async () => {
+        const run = await job({ lock: "deploy/killed", ...SHORT }).main({ parent: "Runner.Worker" });
+        run.kill("SIGKILL");
+        await (await admin.lock("deploy/killed")).release();
+        assert.equal(await holds(run), false);
+    });
+    test("a waiting run leaves when a newer one arrives", async () => {
+        const lock = "deploy/overtaken";
+        const blocker = await admin.lock(lock);
+        const older = job({ lock, newest: "deploy/web=1", "if-outdated": "skip" }).main();
+        await until(lock, ({ waiting }) => waiting === 1);
+        const newer = job({ lock, newest: "deploy/web=2" }).main();
+        assert.deepEqual((await older).outputs, { acquired: "false" });
+        await blocker.release();
+        assert.ok(await holds(await newer));
+    });
+}
+
+function endings() {
+    test("the manual's job holds the lock as its run, masks its secrets, and releases", async () => {
+        const run = await job(example(0)).main();
+        const held = await admin.locked("deploy/prod");
+        assert.equal(held?.holder, RUN_URL);
+        assert.deepEqual(run.outputs, { acquired: "true", lock: "deploy/prod", fence: String(held.fence) });
+        await run.post();
+        await assertFree("deploy/prod");
+        for (const secret of [key, JSON.parse(run.state.lock ?? "").grant.token]) {
+            const lines = run.log.split("\n").filter((line) => line.includes(secret));
+            assert.deepEqual(new Set(lines), new Set([`::add-mask::${secret}`]));
+        }
+        assert.doesNotMatch(run.log, /::warning/);
+    });
+    test("a failed job releases, even if it was to keep the lock", async () => {
+        const run = await job({ lock: "deploy/failed", owner: "run", keep: "1h" }).main();
+        await run.post({ status: "failure" });
+        await assertFree("deploy/failed");
+    });
+    test("a cancelled wait leaves the queue", async () => {
+        const lock = "deploy/cancelled";
+        const blocker = await admin.lock(lock);
+        const run = job({ lock });
+        const ended = run.main({ error: /cancelled/ });
+        await until(lock, ({ waiting }) => waiting === 1);
+        run.kill("SIGINT");
+        await ended;
+        await run.post({ status: "cancelled" });
+        await blocker.release();
+        await assertFree(lock);
+    });
+    test("a lost lock fails the job, and stays with its next holder", async () => {
+        const run = await job({ lock: "deploy/lost" }).main();
+        await change("deploy/lost", "force-unlock", { hard: true, reason: "test", fence: Number(run.outputs.fence) });
+        await admin.withLock("deploy/lost", () => run.post({ error: /was lost/ }));
+    });
+    test("a lock that cannot be verified fails the job", async () => {
+        const other = await tenure("user", "add", "action-removed", "--allow", "lock deploy/*");
+        const run = await job({ lock: "deploy/unknown", "api-key": other }).main();
+        assert.ok(run.log.startsWith(`::add-mask::${other}\n`));
+        await tenure("user", "rm", "action-removed");
+        await run.post({ error: /cannot verify/ });
+    });
+    test("the manual's jobs share one grant", async () => {
+        const context = { "github.run_id": "7" };
+        const first = await job(example(1, context)).main();
+        await first.post();
+        const { lock, fence } = first.outputs;
+        /** @type {{ holders: [{ remaining_ms: number }] }} */
+        const { holders } = await admin.request("GET", `locks/${lock}`);
+        assert.ok(holders[0].remaining_ms > 600_000);
+        const inputs = example(2, {
+            ...context,
+            "needs.migrate.outputs.lock": lock,
+            "needs.migrate.outputs.fence": fence,
+        });
+        await job({ ...inputs, owner: "another" }).main({ error: /cannot renew/ });
+        await (await job({ ...inputs, keep: "15m" }).main()).post({ status: "failure" });
+        const last = await job(inputs).main();
+        assert.deepEqual(last.outputs, first.outputs);
+        await last.post();
+        await assertFree("deploy/staging");
+        await job(inputs).main({ error: /has ended/ });
+    });
+}
+
+function claims() {
+    test("the jobs of a matrix take turns", async () => {
+        const lock = "deploy/matrix";
+        let left = 3;
+        const play = async () => {
+            const run = await job({ lock }).main();
+            left -= 1;
+            await until(lock, ({ waiting }) => waiting === left);
+            return (await run.post()).outputs.fence;
+        };
+        assert.equal(new Set(await Promise.all([play(), play(), play()])).size, 3);
+    });
+    test("a pool gives each job its own device", async () => {
+        const devices = ["deploy/phone/1", "deploy/phone/2"];
+        for (const device of devices) await change(device, "label", { set: "action=phone" });
+        const first = await job({ labels: "action=phone" }).main();
+        const second = await job({ labels: "action=phone" }).main();
+        assert.deepEqual([first.outputs.lock, second.outputs.lock], devices);
+        await first.post();
+        await assertFree("deploy/phone/1");
+    });
+    test("a semaphore admits as many jobs as it has permits", async () => {
+        const inputs = { lock: "deploy/permits", capacity: "2", wait: "0" };
+        await admin.withLock(inputs.lock, { capacity: 2 }, async () => {
+            const run = await job(inputs).main();
+            await job(inputs).main({ error: /held by .*runs\/7/ });
+            await run.post();
+            assert.equal(await holds(run), false);
+        });
+    });
+    test("a run that is overtaken just before its grant fails, and releases", async () => {
+        const lock = "deploy/late";
+        const blocker = await admin.lock(lock);
+        const ended = job({ lock, newest: "deploy/api=1" }).main({ error: /outdated/ });
+        await until(lock, ({ waiting }) => waiting === 1);
+        await change("deploy/api", "gate", { fence: 2 });
+        await blocker.release();
+        await ended;
+        await assertFree(lock);
+    });
+    test("a run that may not begin fails, and overtakes no other", async () => {
+        const inputs = { newest: "deploy/shop=9", "if-outdated": "skip" };
+        await change("deploy/frozen", "taint", { set: "freeze=yes" });
+        await job({ ...inputs, lock: "deploy/frozen" }).main({ error: /tainted/ });
+        await job({ ...inputs, lock: "billing/7" }).main({ error: /forbidden/ });
+        await job({ ...inputs, labels: "action=none" }).main({ error: /no lock/ });
+        await change("deploy/shop", "gate", { fence: 1 });
+    });
+}
+
+function oddInput() {
+    test("odd names stay text, and a long URL fits", async () => {
+        const lock = "deploy/ä //../%0A&x=1 ##[error]:verify";
+        const run = await job({ lock }, { GITHUB_REPOSITORY: `shop/${"w".repeat(100)}` }).main();
+        assert.match((await admin.locked(lock))?.holder ?? "", /runs\/7$/);
+        await run.post();
+        await assertFree(lock);
+        assert.doesNotMatch(run.log, /^(?!::).*##\[/m);
+    });
+    test("an error stays in one line", async () => {
+        await job({ lock: "deploy/odd", wait: "5%\n::notice::x" }).main({ error: /wait is "5%25%0A::notice::x"/ });
+    });
+    test("wrong inputs are refused", () => {
+        /** @type {[Values, RegExp][]} */
+        const cases = [
+            [{ LOCK: " " }, /exactly one/],
+            [{ LABELS: "a=b" }, /exactly one/],
+            [{ LOCK: "a\nb" }, /several lines/],
+            [{ LOCK: "", LABELS: "a=b", CAPACITY: "2" }, /capacity needs lock/],
+            [{ CAPACITY: "1e3" }, /whole number/],
+            [{ TTL: "30" }, /with units/],
+            [{ TTL: "1s" }, /from 10s/],
+            [{ TTL: "forever" }, /to 30d/],
+            [{ KEEP: "1h" }, /keep needs owner/],
+            [{ FENCE: "1" }, /fence needs/],
+            [{ NEWEST: "b=" }, /NAME=NUMBER/],
+            [{ NEWEST: "a=1" }, /another name/],
+            [{ NEWEST: "b=1", FENCE: "1", OWNER: "run" }, /no effect/],
+            [{ "IF-OUTDATED": "yes" }, /fail or skip/],
+        ];
+        for (const [given, error] of cases) {
+            const inputs = Object.entries({ LOCK: "a", HOLDER: "run", ...given });
+            for (const [name, value] of inputs) process.env[`INPUT_${name}`] = value;
+            assert.throws(readInputs, error);
+            for (const [name] of inputs) delete process.env[`INPUT_${name}`];
+        }
+    });
+}
+
+describe("the action", { concurrency: true, timeout: 240_000 }, () => {
+    describe("lifetimes", { concurrency: true }, lifetimes);
+    for (const group of [endings, claims, oddInput]) describe(group.name, { concurrency: 1 }, group);
+});
