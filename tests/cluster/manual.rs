@@ -429,11 +429,13 @@ fn readme(shell: &mut Shell) -> Vec<String> {
 fn history(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --dev");
     shell.run("tenure limit add ci-jobs --group repo --max 3", "");
+    shell.run("tenure label dev/1 kind=android", "");
     // The example's dates must be in the past.
     shell.set("2026-12-0", "2020-12-0");
     let examples = [
         "--at 'yesterday 14:03'",
         "# the last 20 events",
+        "--closed --from",
         "--of-limit",
         "history_age=90d",
     ];

@@ -4,6 +4,7 @@ use super::group_problem;
 use crate::client::BINARY;
 use crate::context::Context;
 use crate::handlers::backup::{binary_response, snapshot_response};
+use crate::handlers::events::history::extract::flush_records;
 use crate::handlers::members::has_token_key;
 use crate::hex::from_hex;
 use crate::request::params::{FieldSpec, Params, requests};
@@ -77,7 +78,7 @@ pub(crate) async fn answer(context: Context, message: Box<MessageBytes>) -> Hand
     }
 }
 
-/// What this server has of a zone's history. The zone may have moved away, so the node is not asked.
+/// What this server has of a zone's history. The zone may have moved away.
 async fn read_history(
     context: &Context,
     zone: ZoneId,
@@ -86,6 +87,7 @@ async fn read_history(
     let Some(history) = &context.state().history else {
         return Ok(Vec::new());
     };
+    drop(flush_records(context).await); // the caller asks again for what is missing
     let search = history.search(zone, context.principal(), move |view| {
         view.extract(entries).map(|it| it.encode())
     });

@@ -38,6 +38,14 @@ fn parse_span(text: &str) -> Option<LogSpan> {
         .then_some(LogSpan { after, through })
 }
 
+/// Lets the node pass its records of all zones to the history. An idle one would keep the latest.
+pub(crate) async fn flush_records(context: &Context) -> Result<(), Problem> {
+    let context = context.for_internal_query();
+    HistoryReader::begin(&context, Selection::everything()?, None)
+        .await
+        .map(drop)
+}
+
 pub(crate) async fn send_extract(context: Context, fields: Box<ExtractParams>) -> HandlerResult {
     let reader = HistoryReader::begin(&context, Selection::everything()?, None).await?;
     // An extract has all records, whatever their locks are. A drained server would refuse this check.
