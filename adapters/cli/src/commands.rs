@@ -152,7 +152,7 @@ Examples:
     /// Manage users, their API keys and their permissions.
     #[command(subcommand)]
     User(user::UserCommand),
-    /// List, create, change and remove zones: separate namespaces for locks.
+    /// Manage zones: separate namespaces for locks.
     #[command(after_help = "\
 Examples:
   tenure zone ls                                # list the zones, with their quotas

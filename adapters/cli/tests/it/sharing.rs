@@ -182,7 +182,7 @@ fn refusals_and_waits_name_the_user_the_owner_the_lock_and_the_time_left() {
 fn an_owner_is_told_how_to_release_and_of_a_misspelled_name() {
     let service = Service::start();
     let warning = service.notices("acquire reboot --ttl none --owner a");
-    assert!(warning.contains("release it with --owner"), "{warning}");
+    assert!(warning.contains("release it by its owner"), "{warning}");
     assert!(
         service
             .notices("release rebot --owner a")

@@ -15,6 +15,7 @@ use crate::output::exit::{Code, Exit};
 use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::server_log;
+use std::io::{IsTerminal as _, stderr};
 use tenure_client::{Client, Error, Guard, LockRequest, Mode};
 use tenure_rt::{clock, select};
 
@@ -36,10 +37,11 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     let request = build_acquire_request(&client, acquire);
     let claim = request.clone().no_renewal().acquire();
     let newest = args.order.newest.as_ref();
+    let has_terminal = stderr().is_terminal(); // cron would mail a further line
     let claimed = select! { biased;
         exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
         never = print_taints_while_waiting(request.clone()) => match never {},
-        never = print_holder_while_waiting(&client, request.clone(), &acquire.claim) => match never {},
+        never = print_holder_while_waiting(&client, request.clone(), &acquire.claim), if has_terminal => match never {},
         claimed = claim_unless_overtaken(&client, newest, &acquire.claim, request, claim) => claimed,
     };
     let outcome = match claimed {
