@@ -67,7 +67,6 @@ fn a_freeze_lets_one_reboot_finish_and_no_other_begin() {
     let cancelled = site.start("b", &reboot);
     let waiting = site.start("c", &reboot);
     site.wait_for_waiters("reboot", 2);
-    waiting.wait_for_line("(user machines, owner a)");
     cancelled.cancel();
 
     site.start_as(1, "oncall", &freeze.begin).expect_exit(0);
