@@ -204,7 +204,7 @@ def use_once(name: str, rate: str) -> Generator[Request, Any, None]:
     waiting = yield Request(f"POST {lock}?wait=1min&async=true", f"Idempotency-Key: {name}-waits")
     yield Request(f"DELETE /v1/tickets/{waiting['ticket']}")
     yield Request(f"DELETE {lock}", f"Lock-Token: {held['token']}")
-    # Nobody releases these locks and this permit.
+    # These locks and this permit are left to expire.
     several = [{"lock": f"{name}/{index}"} for index in range(3)]
     yield Request("POST /v1/locks", body=json.dumps({"all": several, "ttl": "500ms"}))
     yield Request(f"POST /v1/locks?limits={rate}%3D%22{name}%22&ttl=500ms")
