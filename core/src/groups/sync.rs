@@ -160,25 +160,37 @@ async fn check_group(
     sync_group(node, id).await.map(|()| true)
 }
 
-/// Follows one group, until it is forgotten or has another `cluster`.
+/// Follows one group, until it is forgotten or has another `cluster`. That also ends a running call, which would
+/// delay the first call to the new cluster and make the link look broken.
 async fn follow_group(
     node: &impl OwnNode,
     id: ServerGroupId,
     cluster: ClusterId,
 ) -> Option<Superseded> {
+    let replaced = async {
+        loop {
+            let config = node.config();
+            let shared = config.shared();
+            if !shared.directory().is_running(id) || cluster_of(shared, id) != Ok(cluster) {
+                node.with_state(|it| it.progress.remove(&id));
+                return None;
+            }
+            node.wait_for_change(shared.version().change).await;
+        }
+    };
+    race(replaced, async { Some(keep_in_sync(node, id).await) }).await
+}
+
+async fn keep_in_sync(node: &impl OwnNode, id: ServerGroupId) -> Superseded {
     let mut backoff = SHORT_PAUSE;
     loop {
         let config = node.config();
         let shared = config.shared();
-        if !shared.directory().is_running(id) || cluster_of(shared, id) != Ok(cluster) {
-            node.with_state(|it| it.progress.remove(&id));
-            return None;
-        }
         let name = shared.directory().name_of(id);
         let asked = node.now();
         let result = check_group(node, shared, id).await;
         let pause = match result {
-            Err(SyncError::HomeSuperseded) => return Some(Superseded::according_to(name)),
+            Err(SyncError::HomeSuperseded) => return Superseded::according_to(name),
             Ok(true) => {
                 backoff = SHORT_PAUSE;
                 CHECK_INTERVAL
@@ -195,7 +207,7 @@ async fn follow_group(
             && let Some(Ok(answer)) = timeout(node, PROBE_TIMEOUT, inquire(node, shared, id)).await
             && shared.is_superseded_by(answer.standing)
         {
-            return Some(Superseded::according_to(name));
+            return Superseded::according_to(name);
         }
         wait_for_change(node, shared.version().change, Some(pause)).await;
     }

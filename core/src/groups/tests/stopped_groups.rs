@@ -77,3 +77,25 @@ fn a_forgotten_group_stops_also_if_only_a_third_group_tells_it() {
     }
     assert_eq!(world.superseded("oslo1"), None);
 }
+
+#[test]
+fn home_abandons_its_calls_to_a_cluster_that_is_forgotten_or_replaced() {
+    let restore = GroupChange::Restore(PERTH, RESTORED, member("restored", 1));
+    for change in [GroupChange::Forget(PERTH), restore] {
+        let world = home_and_perth();
+        world.stop("perth");
+        world.add_fault("home", "perth", Fault::Hangs);
+        world.run_seconds(20);
+        let servers = ["home1", "home2", "home3"].map(|it| world.server(it));
+        let broken_links = || {
+            let lags = servers
+                .iter()
+                .filter_map(|server| server.with_state(|it| it.lag_of(PERTH, server.now())));
+            lags.filter(GroupLag::is_excessive).count()
+        };
+        assert_eq!(broken_links(), 3);
+        servers[0].change_groups(change);
+        world.run_seconds(0);
+        assert_eq!(broken_links(), 0);
+    }
+}
