@@ -54,6 +54,7 @@ pub use log::LogWindow;
 pub use queue_usage::QueueUsage;
 pub use size_limits::ReplicaBounds;
 
+use crate::base::collections::fair_queue::Lane;
 use crate::base::ids::{Ballot, Boot, NodeId, RecordNo, Seed, Slot};
 use crate::base::rng::Rng;
 use crate::base::time::{ClusterTime, HostTime};
@@ -72,10 +73,9 @@ use election::ElectionState;
 use election::candidate::{PreVoteRound, Preparing};
 use epochs::EpochChange;
 use heartbeats::{PingRounds, Pong};
-pub(crate) use leader::CommandClass;
 use leader::read_index::ReadQueue;
 use leader::transfer::LeaderFailures;
-use leader::{Classifier, LeaderState};
+use leader::{LaneAndCost, LeaderState};
 use leader_fitness::{DiskLatency, DiskSpace, Fitness};
 use log::MemoryLog;
 use message::{Message, Proposal, StateDigest};
@@ -348,20 +348,20 @@ impl Replica {
     /// Proposes and sends what has been gathered. The host calls it when it has no more input at
     /// hand. All commands count as equal.
     pub fn on_flush(&mut self, now: HostTime, out: &mut Vec<Effect>) {
-        self.on_flush_with_lanes(now, &|_| CommandClass::with_cost(1), out);
+        self.on_flush_with_lanes(now, &|_| (Lane::default(), 1), out);
     }
 
     /// Like [`Self::on_flush`], for a caller that can tell the commands apart.
     pub(crate) fn on_flush_with_lanes(
         &mut self,
         now: HostTime,
-        classify: Classifier<'_>,
+        lane_and_cost: LaneAndCost<'_>,
         out: &mut Vec<Effect>,
     ) {
         self.now = self.now.max(now);
         self.advance_commit(out);
         self.forward_proposals(out);
-        self.flush_proposals(classify, out);
+        self.flush_proposals(lane_and_cost, out);
         self.start_read_confirmation(out);
         self.defer_accepts();
         self.flush_replication(out);

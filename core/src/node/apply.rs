@@ -115,9 +115,6 @@ impl Node {
         if has_new_rights || !events.iter().all(is_answer) {
             self.replica.send_deferred_accepts(&mut self.effects);
         }
-        if events.iter().any(is_hand_over) {
-            self.replica.on_lock_handed_over();
-        }
         for event in events {
             self.on_machine_event(slot, event);
         }
@@ -466,16 +463,4 @@ impl Node {
         }
         true
     }
-}
-
-/// Whether a waiting claim gets its locks, or an offer of them.
-const fn is_hand_over(event: &Event) -> bool {
-    matches!(
-        event,
-        Event::Offered { .. }
-            | Event::Ended {
-                answer: Answer::Granted(_),
-                ..
-            }
-    )
 }

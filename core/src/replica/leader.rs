@@ -31,8 +31,7 @@ use batching::BatchingStats;
 use bytes::Bytes;
 use core::time::Duration;
 use higher_ballot::HigherPromise;
-pub(super) use proposal_queue::Classifier;
-pub(crate) use proposal_queue::CommandClass;
+pub(super) use proposal_queue::LaneAndCost;
 use proposal_queue::ProposalQueue;
 use replication::FollowerProgress;
 use transfer::{LeaderTransfer, TRANSFER_COOLDOWN};
@@ -466,8 +465,12 @@ impl Replica {
 
     /// Proposes a group of entries. One group at a time goes to the leader's own disk, so commands
     /// that arrive during a sync share the next one (natural batching).
-    pub(super) fn flush_proposals(&mut self, classify: Classifier<'_>, out: &mut Vec<Effect>) {
-        self.assign_proposals_to_lanes(classify, out);
+    pub(super) fn flush_proposals(
+        &mut self,
+        lane_and_cost: LaneAndCost<'_>,
+        out: &mut Vec<Effect>,
+    ) {
+        self.assign_proposals_to_lanes(lane_and_cost, out);
         for proposed in 0..GROUP_ENTRIES_MAX {
             let Role::Leading(leading) = &mut self.role else {
                 return;

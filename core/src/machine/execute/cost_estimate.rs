@@ -5,7 +5,7 @@ use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::base::limits::{CLAIM_KEYS_MAX, CLAIM_LIMITS_MAX, ENTRY_COST_MAX};
 use crate::machine::Machine;
 use crate::machine::store::records::RequestOutcome;
-use crate::protocol::command::{Convert, Force, Mode, Operation};
+use crate::protocol::command::{Convert, Force, Operation};
 use crate::protocol::log_codec::{self, CommandHeader};
 use bytes::Bytes;
 
@@ -36,21 +36,6 @@ impl Machine {
                     .extra_apply_cost_by_header(&header)
                     .unwrap_or_else(of_whole),
         )
-    }
-
-    /// Whether a command is an exclusive claim that is willing to wait for one lock, for which others wait.
-    pub(crate) fn is_claim_behind_waiters(&self, command: &Bytes) -> bool {
-        let header = log_codec::decode_header(command).ok();
-        let claim = header.filter(|it| it.claimed_key_count() == Some(1));
-        claim.and_then(|it| it.decode().ok()).is_some_and(|claim| {
-            let Operation::Acquire(acquire) = &claim.operation else {
-                return false;
-            };
-            let lock = acquire.parts.last();
-            acquire.wait_ms > 0
-                && lock.mode == Mode::Exclusive
-                && self.waiter_count(claim.zone, lock.key.as_bytes()) > 0
-        })
     }
 
     /// [`Self::extra_apply_cost`] for the most frequent commands, without decoding them.

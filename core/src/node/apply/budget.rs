@@ -8,10 +8,8 @@ use crate::base::ids::Slot;
 use crate::base::time::HostTime;
 use crate::entry::Entry;
 use crate::node::Node;
-use crate::replica::CommandClass;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use bytes::Bytes;
 use core::iter::successors;
 use core::time::Duration;
 
@@ -105,17 +103,11 @@ impl Node {
         let is_behind = machine.applied() < self.replica.decided();
         self.replica
             .set_proposals_held(is_behind && self.apply_progress.resume_at.is_some());
-        let expects_release = self.replica.expects_release(self.now);
-        let classify = |command: &Bytes| {
-            let (lane, cost) = machine.command_lane_and_cost(command);
-            CommandClass {
-                lane,
-                cost,
-                joins_wait_queue: expects_release && machine.is_claim_behind_waiters(command),
-            }
-        };
-        self.replica
-            .on_flush_with_lanes(self.now, &classify, &mut self.effects);
+        self.replica.on_flush_with_lanes(
+            self.now,
+            &|command| machine.command_lane_and_cost(command),
+            &mut self.effects,
+        );
         if let Some(offered) = time_notice {
             self.settle_time_notice(offered);
         }

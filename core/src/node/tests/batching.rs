@@ -51,23 +51,6 @@ fn await_answer(world: &mut World, tag: Tag) -> Duration {
     world.now.since(began)
 }
 
-/// Waits until a claim is granted. Returns the request that releases it.
-fn await_grant(world: &mut World, claim: Tag) -> ClientRequest {
-    let began = world.now;
-    loop {
-        if let Some(Reply::Decided {
-            answer: Answer::Granted(grant),
-            token: Some(token),
-            ..
-        }) = world.reply(claim)
-        {
-            return ClientRequest::release(Proof::of(grant, *token));
-        }
-        assert!(world.now.since(began) < MS * 100, "it is granted");
-        world.run(STEP);
-    }
-}
-
 /// The times of requests that come one after another, and how many of them `node` did not sync alone.
 fn time_serial_requests(world: &mut World, count: usize, node: u64) -> (Vec<Duration>, usize) {
     time_serial_requests_at(world, 1, count, node)
@@ -223,7 +206,15 @@ fn a_claim_that_waits_at_a_follower_gets_its_lock_as_soon_under_load_as_without(
         let holder = world.submit(1, RetryIdentity::None, acquire("one", 0));
         let waiter = world.submit(follower, RetryIdentity::None, acquire("one", 5000));
         world.run(MS * 10);
-        let release = await_grant(&mut world, holder);
+        let Some(Reply::Decided {
+            answer: Answer::Granted(grant),
+            token: Some(token),
+            ..
+        }) = world.reply(holder)
+        else {
+            panic!("the lock is free");
+        };
+        let release = ClientRequest::release(Proof::of(grant, *token));
         world.replies.clear();
         load(&mut world);
         world.submit(1, RetryIdentity::None, release);
@@ -309,56 +300,4 @@ fn the_leader_stops_gathering_when_a_decision_is_late() {
     time_serial_requests(&mut world, 1, 1);
     world.set_link_latency(MS * 20);
     assert_eq!(wait_for_entry(&mut world, 8), MS * 3 - SYNC);
-}
-
-/// The lock `hot` has just changed hands, and a claim still waits. Returns the new holder's release too.
-fn after_hand_over() -> (World, ClientRequest) {
-    let mut world = cluster(NEAR);
-    let [first, second, _] =
-        [(); 3].map(|()| world.submit(1, RetryIdentity::None, acquire("hot", 5000)));
-    world.run(MS * 10);
-    let release = await_grant(&mut world, first);
-    world.submit(1, RetryIdentity::None, release);
-    let release = await_grant(&mut world, second);
-    (world, release)
-}
-
-fn hot_waiters(world: &World) -> u32 {
-    let key = Key::from_path("hot").unwrap();
-    world.nodes[&1]
-        .machine
-        .waiter_count(ZoneId::new(0), key.as_bytes())
-}
-
-#[test]
-fn the_release_of_a_busy_lock_does_not_wait_behind_the_last_holders_next_claim() {
-    let (mut world, release) = after_hand_over();
-    world.submit(1, RetryIdentity::None, acquire("hot", 5000));
-    world.run(STEP);
-    let tag = world.submit(1, RetryIdentity::None, release);
-    assert_eq!(await_answer(&mut world, tag), SYNC + NEAR * 2);
-    assert_eq!(
-        hot_waiters(&world),
-        2,
-        "one has an offer, and the claim has joined"
-    );
-}
-
-#[test]
-fn that_claim_joins_the_wait_queue_soon_if_no_release_comes() {
-    let (mut world, _) = after_hand_over();
-    let asked_at = world.now;
-    world.submit(1, RetryIdentity::None, acquire("hot", 5000));
-    assert!(world.nodes[&1].replica.wake_at() <= asked_at.plus(MS * 3));
-    world.run(MS * 4);
-    assert_eq!(hot_waiters(&world), 2);
-}
-
-#[test]
-fn a_hand_over_delays_no_claim_that_can_be_answered() {
-    for claim in [acquire("hot", 0), acquire("free", 5000)] {
-        let (mut world, _) = after_hand_over();
-        let tag = world.submit(1, RetryIdentity::None, claim);
-        assert_eq!(await_answer(&mut world, tag), SYNC + NEAR * 2);
-    }
 }

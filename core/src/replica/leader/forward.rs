@@ -1,6 +1,6 @@
 //! Forwards proposals to the leader, so that any server takes any request.
 
-use super::{Classifier, LeaderState};
+use super::{LaneAndCost, LeaderState};
 use crate::base::ids::NodeId;
 use crate::base::limits::PROPOSALS_MAX;
 use crate::replica::message::{Message, Proposal, ProposalRefusal};
@@ -61,13 +61,13 @@ impl Replica {
     /// Moves new proposals to their lanes, and refuses those of lanes that have no room.
     pub(super) fn assign_proposals_to_lanes(
         &mut self,
-        classify: Classifier<'_>,
+        lane_and_cost: LaneAndCost<'_>,
         out: &mut Vec<Effect>,
     ) {
         if let Role::Leading(leading) = &mut self.role {
             let refused = leading
                 .queue
-                .sort_into_lanes(classify, self.bounds.proposals);
+                .sort_into_lanes(lane_and_cost, self.bounds.proposals);
             self.send_refusals_per_sender(refused.into_iter(), ProposalRefusal::Busy, out);
         }
     }

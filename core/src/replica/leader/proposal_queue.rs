@@ -11,28 +11,8 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
-/// What the leader needs to know of a command in order to schedule it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct CommandClass {
-    pub(crate) lane: Lane,
-    /// What it costs to apply.
-    pub(crate) cost: usize,
-    /// Whether it is a claim that can only join a wait queue (`batching.rs`).
-    pub(crate) joins_wait_queue: bool,
-}
-
-impl CommandClass {
-    /// A command of the default lane that wants an entry at once.
-    pub(in crate::replica) fn with_cost(cost: usize) -> Self {
-        Self {
-            lane: Lane::default(),
-            cost,
-            joins_wait_queue: false,
-        }
-    }
-}
-
-pub(crate) type Classifier<'a> = &'a dyn Fn(&Bytes) -> CommandClass;
+/// Tells in which lane a command waits, and what it costs to apply.
+pub(crate) type LaneAndCost<'a> = &'a dyn Fn(&Bytes) -> (Lane, usize);
 
 /// Lanes take turns, and each keeps its order. There are no duplicates.
 ///
@@ -46,8 +26,6 @@ pub(in crate::replica) struct ProposalQueue {
     /// The others, each with its cost.
     sorted: FairQueue<((NodeId, Proposal), usize)>,
     known: ProposalDedupIndex,
-    /// Whether every proposal that was sorted since the queue was empty can only join a wait queue.
-    all_join_wait_queues: bool,
 }
 
 /// The hashes of the sorted proposals, by their servers and numbers. A server's numbers start again
@@ -83,10 +61,6 @@ impl ProposalQueue {
         self.sorted.len()
     }
 
-    pub(super) const fn all_join_wait_queues(&self) -> bool {
-        self.all_join_wait_queues
-    }
-
     /// Keeps a proposal for the next [`Self::sort_into_lanes`].
     pub(super) fn push(&mut self, from: NodeId, proposal: Proposal) {
         self.arrived.push((from, proposal));
@@ -96,7 +70,7 @@ impl ProposalQueue {
     /// a queue of `most` has no room.
     pub(super) fn sort_into_lanes(
         &mut self,
-        classify: Classifier<'_>,
+        lane_and_cost: LaneAndCost<'_>,
         most: usize,
     ) -> Vec<(NodeId, Proposal)> {
         let mut refused = Vec::new();
@@ -104,12 +78,10 @@ impl ProposalQueue {
             if self.known.contains(&one) {
                 continue;
             }
-            let class = classify(&one.1.command);
-            if has_capacity(self.sorted.len(), self.sorted.lane_len(class.lane), most) {
-                self.all_join_wait_queues =
-                    class.joins_wait_queue && (self.all_join_wait_queues || self.sorted.is_empty());
+            let (lane, cost) = lane_and_cost(&one.1.command);
+            if has_capacity(self.sorted.len(), self.sorted.lane_len(lane), most) {
                 self.known.insert(&one);
-                self.sorted.push(class.lane, (one, class.cost));
+                self.sorted.push(lane, (one, cost));
             } else {
                 refused.push(one);
             }

@@ -20,8 +20,7 @@ fn proposal(number: u64, command: &'static [u8]) -> Proposal {
 fn push(queue: &mut ProposalQueue, from: u64, number: u64, command: &'static [u8]) -> bool {
     queue.push(node(from), proposal(number, command));
     // The first byte of a command is its cost.
-    let refused =
-        queue.sort_into_lanes(&|command| CommandClass::with_cost(command[0].into()), MOST);
+    let refused = queue.sort_into_lanes(&|command| (Lane::default(), command[0].into()), MOST);
     refused.is_empty()
 }
 
@@ -46,7 +45,7 @@ fn an_entry_ends_before_the_command_that_makes_it_too_costly() {
     assert_eq!(take_entry(&mut queue), [[200], [56]]);
     assert_eq!(take_entry(&mut queue), [[1]]);
     queue.push(node(1), proposal(4, b"a"));
-    queue.sort_into_lanes(&|_| CommandClass::with_cost(2 * ENTRY_COST_MAX), MOST);
+    queue.sort_into_lanes(&|_| (Lane::default(), 2 * ENTRY_COST_MAX), MOST);
     assert_eq!(take_entry(&mut queue), [b"a"], "it goes alone");
 }
 
