@@ -69,20 +69,36 @@ impl Sources {
 
     pub(super) fn read_machine_file(&self) -> io::Result<Found> {
         let named = self.variable("TENURE_CLIENT_FILE");
-        let file = named.as_ref().map_or(Path::new(MACHINE_FILE), Path::new);
-        match fs::read(file) {
-            Ok(bytes) => parse(Origin::Machine, file, &bytes),
-            Err(error) if !is_not_found(&error) => {
-                let cure =
-                    "make it and its folders readable, or name another file in TENURE_CLIENT_FILE";
-                Ok(Found::Unreadable(explain(&error, file, cure)))
-            }
-            Err(error) if named.is_some() => {
-                let cure = "create it, or name another file in TENURE_CLIENT_FILE";
-                Err(explain(&error, file, cure))
-            }
-            Err(_) => Ok(Found::Nothing),
+        let named = named.as_ref().map(Path::new);
+        read_named_or_default(named, Path::new(MACHINE_FILE), cfg!(windows))
+    }
+}
+
+/// On Windows, any user may create the default file. It cannot count as absent, since the clients for
+/// other languages take their zone from it.
+fn read_named_or_default(
+    named: Option<&Path>,
+    default: &Path,
+    is_windows: bool,
+) -> io::Result<Found> {
+    let file = named.unwrap_or(default);
+    match fs::read(file) {
+        Ok(_) if is_windows && named.is_none() => {
+            let error = io::Error::other("on Windows, any user may have created it");
+            let cure = "name a file that you trust in TENURE_CLIENT_FILE";
+            Ok(Found::Unreadable(explain(&error, file, cure)))
         }
+        Ok(bytes) => parse(Origin::Machine, file, &bytes),
+        Err(error) if !is_not_found(&error) => {
+            let cure =
+                "make it and its folders readable, or name another file in TENURE_CLIENT_FILE";
+            Ok(Found::Unreadable(explain(&error, file, cure)))
+        }
+        Err(error) if named.is_some() => {
+            let cure = "create it, or name another file in TENURE_CLIENT_FILE";
+            Err(explain(&error, file, cure))
+        }
+        Err(_) => Ok(Found::Nothing),
     }
 }
 
@@ -102,4 +118,19 @@ fn is_closed(folder: &Path) -> bool {
 
 fn explain(error: &io::Error, file: &Path, cure: &str) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}; {cure}", file.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Found, Path, read_named_or_default};
+
+    #[test]
+    fn on_windows_only_a_named_file_is_trusted() {
+        let [empty, absent] = ["/dev/null", "/dev/null/absent"].map(Path::new);
+        let read = read_named_or_default;
+        assert!(matches!(read(None, empty, true), Ok(Found::Unreadable(_))));
+        assert!(matches!(read(None, absent, true), Ok(Found::Nothing)));
+        assert!(matches!(read(Some(empty), empty, true), Ok(Found::File(_))));
+        assert!(matches!(read(None, empty, false), Ok(Found::File(_))));
+    }
 }
