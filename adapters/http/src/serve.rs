@@ -54,7 +54,7 @@ const BRIEF_TIMEOUT: Duration = Duration::from_secs(5);
 const LINGER_PAUSE: Duration = Duration::from_millis(50);
 
 /// The only request that a port with TLS answers without it. The health checks of some load
-/// balancers do not speak TLS 1.3.
+/// balancers, such as AWS's Network Load Balancer, do not speak TLS 1.3.
 const PLAIN_PROBE: &[u8] = b"GET /readyz ";
 
 /// Why HTTP cannot be served.

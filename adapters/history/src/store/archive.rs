@@ -1,7 +1,8 @@
 //! Makes room in a history that has reached its size, so that one user cannot push out the others.
 //!
 //! Only the records of the heavy users are deleted from the oldest segment. The others are spared, until
-//! they take half of the zone's history. The changes of the configuration outlast both.
+//! they take half of the zone's history. The changes of the configuration outlast both, in up to a
+//! sixteenth of `history_size`.
 //!
 //! ```text
 //!  changes only <── spared <── segments <── new records

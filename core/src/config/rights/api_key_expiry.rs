@@ -32,6 +32,7 @@ impl SharedConfig {
     }
 
     /// The configuration for another group, which may not be able to read the warnings, and sets its own.
+    /// A key that a restored `home` takes from such a copy is therefore reported for the full 30 days.
     pub(crate) fn without_key_warnings(&self) -> Self {
         let mut shared = self.clone();
         shared.rights.set_key_warnings(&[]);

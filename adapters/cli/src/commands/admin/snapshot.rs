@@ -238,7 +238,7 @@ async fn download_backup(args: &SaveArgs, to: &mut File) -> Result<io::Result<()
 }
 
 /// Makes `file` the backup that `write` writes. It gets its name when it is checked and durable, so a
-/// failure leaves the last backup whole.
+/// failure leaves the last backup whole. Only its owner may read it. A file that is not a backup is never replaced.
 async fn write_backup_file<T>(
     file: &Path,
     write: impl AsyncFnOnce(&mut File) -> Result<io::Result<()>, Exit>,

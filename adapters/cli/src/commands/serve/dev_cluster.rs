@@ -1,5 +1,6 @@
 //! `tenure serve --dev --servers 3`: several servers on loopback, each in its own process, so that
-//! the user can kill one. This process starts them and reports their state.
+//! the user can kill one. This process starts them and reports their state. It starts only the members 1 to
+//! `--servers`, and none that was added later.
 
 use crate::args::ServeArgs;
 use crate::commands::serve::{
