@@ -92,6 +92,8 @@ struct Peer {
     confirmed: u64,
     /// When it last answered a ping.
     last_pong_at: Option<HostTime>,
+    /// Whether the connection broke since then. If so, its silence is no pause.
+    is_disconnected: bool,
     /// The highest ballot that it reported as promised.
     promised: Ballot,
     /// The slot up to which its log is decided and durable.
@@ -395,6 +397,9 @@ impl Replica {
         out: &mut Vec<Effect>,
     ) {
         self.now = self.now.max(now);
+        if !up && let Some(peer) = self.peers.get_mut(&peer) {
+            peer.is_disconnected = true;
+        }
         if up {
             self.send_ping(peer, out);
         } else if self.leader() == Some(peer) {

@@ -3,7 +3,7 @@
 use super::message::{LeaderBeat, ObservedTime};
 use super::{Effect, Peer, Replica, Role};
 use crate::base::ids::{Ballot, Epoch, NodeId};
-use crate::base::limits::{DISK_TIMEOUT, RANK_DELAY};
+use crate::base::limits::{DISK_TIMEOUT, ELECTION_TIMEOUT_MIN, RANK_DELAY};
 use crate::base::rng::Rng;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::config::ElectionTimeout;
@@ -36,6 +36,8 @@ pub(super) struct ElectionState {
     /// This server does not stand before this time, because it promised another candidate a moment
     /// ago or its own attempt failed.
     delayed_until: HostTime,
+    /// The same for a promised candidate with a higher T_e. A leader's beat ends this wait.
+    awaits_candidate_until: HostTime,
     jitter: Duration,
     observed: ObservedTime,
     /// The latest stamp of a decided entry. Agreed time has come this far under any leader.
@@ -116,7 +118,8 @@ impl ElectionState {
 
     /// Waits for a candidate that this server promised, so that it has time to be elected.
     pub(super) fn delay_candidacy_after_promise(&mut self, now: HostTime) {
-        self.delayed_until = self.delayed_until.max(now.plus(self.timeout.get()));
+        self.delayed_until = self.delayed_until.max(now.plus(ELECTION_TIMEOUT_MIN));
+        self.awaits_candidate_until = now.plus(self.timeout.get());
         self.is_new = false;
     }
 
@@ -159,6 +162,7 @@ impl ElectionState {
             self.last_beat_at = now;
             self.suspect = false;
             self.is_new = false;
+            self.awaits_candidate_until = HostTime::default();
         }
         is_news
     }
@@ -266,6 +270,12 @@ impl Replica {
             .is_some_and(|at| self.now.since(at) < self.election.timeout.extend(PEER_TIMEOUT))
     }
 
+    /// Whether `peer` would count as reachable with the default T_e too.
+    pub(super) fn has_just_answered(&self, peer: &Peer) -> bool {
+        peer.last_pong_at
+            .is_some_and(|at| self.now.since(at) < PEER_TIMEOUT)
+    }
+
     fn election_start_at(&self) -> HostTime {
         let is_first_start = self.election.is_new
             && self.voting_peers().all(|(_, peer)| self.is_reachable(peer))
@@ -282,7 +292,8 @@ impl Replica {
             self.election.last_beat_at.plus(self.election.timeout.get())
         };
         let wait = RANK_DELAY * self.candidate_rank() + self.election.jitter;
-        silent_at.max(self.election.delayed_until).plus(wait)
+        let free_at = silent_at.max(self.election.awaits_candidate_until);
+        free_at.max(self.election.delayed_until).plus(wait)
     }
 
     /// The number of reachable servers that should stand before this one (rule 27). Only servers

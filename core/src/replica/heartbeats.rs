@@ -143,6 +143,7 @@ impl Replica {
             return;
         };
         peer.last_pong_at = Some(now);
+        peer.is_disconnected = false;
         peer.decided = peer.decided.max(pong.decided);
         if let Role::Preparing(preparing) = &mut self.role
             && pong.promised > peer.promised

@@ -70,6 +70,21 @@ fn a_broken_connection_to_the_leader_starts_an_election_at_once() {
 }
 
 #[test]
+fn a_leader_that_ends_soon_after_its_election_is_replaced_at_once() {
+    let mut world = cluster(5_000);
+    let peer = NodeId::new(2);
+    world.step(1, Input::HandOver { to: Some(peer) });
+    world.run(MS * 500);
+    assert_eq!(world.leader(), 2);
+    world.nodes.remove(&2);
+    for node in [1, 3] {
+        world.step(node, Input::Link { peer, up: false });
+    }
+    world.run(MS * 200);
+    assert_eq!(world.leaders().len(), 1);
+}
+
+#[test]
 fn an_isolated_leader_stops_serving_then_steps_down_and_then_sends_clients_away() {
     let mut world = cluster(1_000);
     world.isolate(1);
@@ -136,6 +151,29 @@ fn a_transfer_waits_for_a_paused_successor() {
     world.nodes.insert(2, paused);
     world.run(MS * 200);
     assert_eq!(world.leader(), 2);
+}
+
+#[test]
+fn a_transfer_prefers_a_successor_that_answers() {
+    for (silent, other) in [(2, 3), (3, 2)] {
+        let mut world = cluster(5_000);
+        world.nodes.remove(&silent);
+        world.run(MS * 1_000);
+        world.step(1, Input::HandOver { to: None });
+        world.run(MS * 200);
+        assert_eq!(world.leader(), other);
+    }
+}
+
+#[test]
+fn no_request_waits_for_a_successor_whose_process_has_ended() {
+    let mut world = cluster(5_000);
+    let peer = NodeId::new(2);
+    world.nodes.remove(&2);
+    world.step(1, Input::Link { peer, up: false });
+    world.run(MS * 1_000);
+    world.step(1, Input::HandOver { to: Some(peer) });
+    assert!(is_granted(&mut world, 1, 200));
 }
 
 #[test]

@@ -124,6 +124,7 @@ impl Replica {
         let lag_max = u64::try_from(OPEN_SLOTS_MAX).unwrap_or(u64::MAX);
         let lag = |node| self.role.leading()?.follower_lag(node);
         self.fit_peers()
+            .filter(|(_, peer)| !peer.is_disconnected || self.has_just_answered(peer))
             .filter(move |(node, _)| lag(*node).is_some_and(|lag| lag <= lag_max))
     }
 
@@ -144,6 +145,7 @@ impl Replica {
             let stands = self.is_preferred_leader(*node);
             let failed = self.leader_failures.has_failed_recently(*node, self.now);
             (
+                self.has_just_answered(peer),
                 !failed,
                 stands,
                 Reverse(peer.fitness.disk_us),
