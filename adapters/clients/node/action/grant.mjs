@@ -15,6 +15,7 @@ import { variable } from "./runner.mjs";
  * @property {number} [keep]
  * @property {number} [worker]
  * @property {NodeJS.ProcessEnv} variables Those that configure the client.
+ * @property {import("../dist/cjs/net/directory.js").SavedMembers} [members] For when the given addresses fail.
  * @property {string} logFile The renewer's errors.
  * @property {string} stopFile The renewer ends when this file appears.
  */

@@ -1,6 +1,10 @@
 // Reads and checks the inputs of action.yml.
+import fs from "node:fs";
 import { Client } from "../dist/cjs/index.js";
+import { directories } from "../dist/cjs/net/directory.js";
 import { settingsOf } from "../dist/cjs/settings/settings.js";
+import { MACHINE_FILE, UNTRUSTED_FILE } from "../dist/cjs/settings/sources.js";
+import { bare } from "../dist/cjs/settings/text.js";
 import { DAY_MS, timeoutMillis } from "../dist/cjs/time.js";
 import { command, input, variable } from "./runner.mjs";
 
@@ -13,16 +17,21 @@ const CLIENT_VARIABLE = /^(INPUT_(ENDPOINTS|API-KEY|ZONE)|TENURE_.*|HOME|USERPRO
 /** @typedef {ReturnType<typeof readInputs>} Inputs */
 /** @typedef {{ gate: string, number: number }} Run */
 
-/** Masks the API key, which need not come from a secret, and makes a client. */
-export function connect() {
+/** Masks the API key, which need not come from a secret, and makes a client.
+ * @param {import("./grant.mjs").State["members"]} [members] */
+export function connect(members) {
     const apiKey = input("api-key");
     for (const key of [apiKey, process.env["TENURE_API_KEY"]?.trim()]) if (key) command("add-mask", key);
+    if (process.platform === "win32" && !bare(process.env["TENURE_CLIENT_FILE"]) && fs.existsSync(MACHINE_FILE))
+        throw new Error(UNTRUSTED_FILE);
     const logger = { warn: (/** @type {string} */ text) => command("warning", text) };
     const options = { endpoints: input("endpoints"), apiKey, zone: input("zone"), logger };
     // A variable that the repository lacks is empty. The client would then lock at a server on the runner.
     if (!settingsOf(options, process.env).isConfigured)
         throw new Error("no cluster is configured: set the input endpoints, or TENURE_ENDPOINTS");
-    return new Client(options);
+    const client = new Client(options);
+    if (members) directories.get(client)?.learnMembers(members);
+    return client;
 }
 
 /** The variables from which `connect` takes the cluster, the zone and the user. */

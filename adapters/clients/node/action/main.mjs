@@ -5,6 +5,7 @@ import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { hasCode } from "../dist/cjs/errors.js";
+import { directories } from "../dist/cjs/net/directory.js";
 import { Outdated, claim, passGate } from "./claim.mjs";
 import { newFiles, release, renew } from "./grant.mjs";
 import { clientVariables, connect, readInputs } from "./inputs.mjs";
@@ -47,6 +48,7 @@ async function hold(client, inputs) {
         keep: inputs.keep,
         worker,
         variables: clientVariables(),
+        members: directories.get(client)?.savedMembers,
         ...newFiles(grant),
     };
     // On a busy machine the renewer is slow to start. Its first renewal reports any failure.

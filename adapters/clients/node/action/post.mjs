@@ -5,7 +5,7 @@ import { connect, restoreClientVariables } from "./inputs.mjs";
 import { command, failStep, input, log, messageOf } from "./runner.mjs";
 
 /** @param {import("./grant.mjs").State} state */
-async function finish({ grant, keep, variables, logFile, stopFile }) {
+async function finish({ grant, keep, variables, members, logFile, stopFile }) {
     const { lock, fence } = grant;
     const status = input("job-status");
     // On Linux and macOS a cancellation ends only a step's first process (ProcessInvoker.cs). The runner kills the
@@ -17,7 +17,7 @@ async function finish({ grant, keep, variables, logFile, stopFile }) {
     if (lastError) command("warning", `a renewal of ${lock} failed: ${lastError}`);
     writeFileSync(stopFile, "");
     restoreClientVariables(variables);
-    const client = connect();
+    const client = connect(members);
     const advice = `another job may have had it. See \`tenure history ${lock}\``;
     // A grant never returns, so one that holds has held throughout the job.
     const isHeld = await client.verify(lock, fence).catch((error) => {

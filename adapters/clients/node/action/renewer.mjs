@@ -9,8 +9,8 @@ import { cancellation, messageOf, variable } from "./runner.mjs";
 const RETRY_MS = 1000;
 
 /** @param {import("./grant.mjs").State} state */
-async function keepRenewing({ grant, ttl, worker, stopFile }) {
-    const client = connect();
+async function keepRenewing({ grant, ttl, worker, members, stopFile }) {
+    const client = connect(members);
     const signal = cancellation(worker);
     await renew(client, grant, ttl, signal);
     process.send?.("renewed");

@@ -12,6 +12,7 @@ import { OwnedLock } from "./owned.js";
 import { type ClientOptions, settingsOf } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
 import { DAY_MS, type Duration, millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { directories } from "./net/directory.js";
 import { type Request, newKey } from "./net/request.js";
 import { Transport } from "./net/transport.js";
 import { Withdrawals } from "./withdrawals.js";
@@ -49,6 +50,7 @@ export class Client implements AsyncDisposable {
         const settings = settingsOf(options, env);
         this.urls = settings.urls.map((url) => url.href);
         this.#transport = new Transport(settings);
+        directories.set(this, this.#transport.directory);
         this.#withdrawals = new Withdrawals(this.#transport);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);

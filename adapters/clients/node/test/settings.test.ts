@@ -40,6 +40,20 @@ test("the addresses come from the first source that has either kind", (t) => {
     assert.deepEqual(client({ TENURE_URLS: "c" }, { endpoints: ["d:7601"] }).urls, ["https://d:7600/"]);
 });
 
+test("on Windows, the machine's file gets a warning unless it is named", (t) => {
+    const { client } = account(t);
+    const { platform } = process;
+    const warnings: string[] = [];
+    const logger = { warn: (text: string) => void warnings.push(text) };
+    t.mock.method(fs, "readFileSync", () => Buffer.from(""));
+    Object.defineProperty(process, "platform", { value: "win32" });
+    t.after(() => Object.defineProperty(process, "platform", { value: platform }));
+    client({ TENURE_CLIENT_FILE: "/etc/tenure/client.toml" }, { logger });
+    assert.equal(warnings.length, 0);
+    client({ TENURE_CLIENT_FILE: "" }, { logger });
+    assert.match(warnings.join(), /any user may have created/);
+});
+
 test("a key that was issued with TLS switches that on, unless the address has a scheme", (t) => {
     const options = { urls: "127.0.0.1:1,http://127.0.0.1:2", apiKey: keyOf("715c1a55", "a") };
     assert.deepEqual(account(t).client({}, options).urls, ["https://127.0.0.1:1/", "http://127.0.0.1:2/"]);

@@ -2,13 +2,16 @@
 // ACTION_SERVER has the server's endpoint, and ACTION_ADMIN_KEY the API key of an admin.
 // On Windows, ACTION_CTRL_C names a program that sends Ctrl-C to a process.
 import assert from "node:assert/strict";
-import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { once } from "node:events";
+import fs, { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createConnection, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { pipeline } from "node:stream";
 import { describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { Client } from "../../dist/cjs/index.js";
-import { readInputs } from "../inputs.mjs";
+import { connect, readInputs } from "../inputs.mjs";
 import { Job, example } from "./job.mjs";
 
 /** @import { Values } from "./job.mjs" */
@@ -221,6 +224,18 @@ function claims() {
 }
 
 function laterUses() {
+    test("the post step finds a member when its only address is down", async () => {
+        const httpPort = Number(place.TENURE_ENDPOINTS.split(":")[1]) - 1;
+        const proxy = createServer((socket) =>
+            pipeline(socket, createConnection(httpPort, "127.0.0.1"), socket, () => {}),
+        );
+        await once(proxy.listen(0, "127.0.0.1"), "listening");
+        const { port } = /** @type {import("node:net").AddressInfo} */ (proxy.address());
+        const run = await job({ lock: "deploy/failover", endpoints: `127.0.0.1:${port + 1}` }).main();
+        proxy.close();
+        await run.post();
+        await assertFree("deploy/failover");
+    });
     test("the post step uses the cluster, zone and user of the main step", async () => {
         const run = await job({ lock: "deploy/moved" }).main();
         const otherKey = key.replace(/.(?=_\w{32}$)/, (digit) => (digit === "0" ? "1" : "0"));
@@ -256,6 +271,17 @@ function laterUses() {
 }
 
 function oddInput() {
+    test("on Windows, a machine's file that nobody has named is refused", (t) => {
+        const { platform, env } = process;
+        const exists = t.mock.method(fs, "existsSync", () => true);
+        Object.defineProperties(process, { platform: { value: "win32" }, env: { value: {} } });
+        try {
+            assert.throws(connect, /any user may have created/);
+        } finally {
+            Object.defineProperties(process, { platform: { value: platform }, env: { value: env } });
+            exists.mock.restore();
+        }
+    });
     test("an empty address does not mean a server on the runner", async () => {
         // Without a lock, the step could not send a request even if it went on.
         await job({}, { TENURE_ENDPOINTS: "" }).main({ error: /no cluster is configured/ });

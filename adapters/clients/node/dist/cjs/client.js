@@ -10,6 +10,7 @@ const owned_js_1 = require("./owned.js");
 const settings_js_1 = require("./settings/settings.js");
 const state_js_1 = require("./state.js");
 const time_js_1 = require("./time.js");
+const directory_js_1 = require("./net/directory.js");
 const request_js_1 = require("./net/request.js");
 const transport_js_1 = require("./net/transport.js");
 const withdrawals_js_1 = require("./withdrawals.js");
@@ -31,6 +32,7 @@ class Client {
         const settings = (0, settings_js_1.settingsOf)(options, env);
         this.urls = settings.urls.map((url) => url.href);
         this.#transport = new transport_js_1.Transport(settings);
+        directory_js_1.directories.set(this, this.#transport.directory);
         this.#withdrawals = new withdrawals_js_1.Withdrawals(this.#transport);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);

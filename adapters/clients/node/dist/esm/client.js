@@ -7,6 +7,7 @@ import { OwnedLock } from "./owned.js";
 import { settingsOf } from "./settings/settings.js";
 import { follow, leaderOf, read, stateOf } from "./state.js";
 import { DAY_MS, millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { directories } from "./net/directory.js";
 import { newKey } from "./net/request.js";
 import { Transport } from "./net/transport.js";
 import { Withdrawals } from "./withdrawals.js";
@@ -23,6 +24,7 @@ export class Client {
         const settings = settingsOf(options, env);
         this.urls = settings.urls.map((url) => url.href);
         this.#transport = new Transport(settings);
+        directories.set(this, this.#transport.directory);
         this.#withdrawals = new Withdrawals(this.#transport);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);

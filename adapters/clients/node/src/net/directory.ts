@@ -1,3 +1,4 @@
+import { Address } from "../settings/address.js";
 import type { Settings } from "../settings/settings.js";
 import { MACHINE_FILE } from "../settings/sources.js";
 import type { Incoming } from "./exchange.js";
@@ -15,12 +16,22 @@ export interface Routed {
     isRaw?: boolean;
 }
 
+/** The cluster's members, in a form for JSON. */
+export interface SavedMembers {
+    group: string;
+    addresses: { href: string; needsProof: boolean }[];
+}
+
+/** The directory of each client. The GitHub Action passes the members from one process to the next. */
+export const directories = new WeakMap<object, Directory>();
+
 /** The servers that a client knows, and which of them gets the next attempt. */
 export class Directory {
     readonly hosts: readonly Host[];
     readonly members: Learned;
     /** The servers run with `--dev`, by their list of members. */
     isDev = false;
+    savedMembers: SavedMembers | undefined;
     readonly #owner: Learned;
     readonly #settings: Settings;
     /** The configured server that answered last, unless it has failed since. */
@@ -96,7 +107,19 @@ export class Directory {
         this.#membersVersion = members.version;
         this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
-        if (discovery) this.members.learn({ group: members.group, addresses });
+        this.learnMembers({
+            group: members.group,
+            addresses: addresses.map(({ href, needsProof }) => ({ href, needsProof })),
+        });
+    }
+
+    learnMembers(saved: SavedMembers): void {
+        if (!this.#settings.discovery) return;
+        this.savedMembers = saved;
+        const addresses = saved.addresses.map(({ href, needsProof }) =>
+            Object.assign(new Address(href), { needsProof }),
+        );
+        this.members.learn({ group: saved.group, addresses });
     }
 
     /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */

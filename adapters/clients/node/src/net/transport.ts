@@ -55,6 +55,10 @@ export class Transport {
         this.#directory = new Directory(settings);
     }
 
+    get directory(): Directory {
+        return this.#directory;
+    }
+
     /** Aborts when the client is closed. */
     get closed(): AbortSignal {
         return this.#closer.signal;

@@ -9,6 +9,7 @@ import { bare, readText, withoutKeys } from "./text.js";
 import { type TomlValue, parseToml } from "./toml.js";
 
 export const MACHINE_FILE = "/etc/tenure/client.toml";
+export const UNTRUSTED_FILE = `on Windows, any user may have created ${MACHINE_FILE}: name a file that you trust in TENURE_CLIENT_FILE`;
 const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery"];
 
 /** The settings that one source has. */
@@ -43,6 +44,7 @@ export function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Sour
     for (const place of [login(env), { file: named ?? MACHINE_FILE, isNamed: named !== undefined }]) {
         const file = place && readIfPresent(place, !hasZone() || !sources.some(hasAddresses), log);
         if (!file) continue;
+        if (process.platform === "win32" && !named && place.file === MACHINE_FILE) log.warnOnce(UNTRUSTED_FILE);
         files.push(file);
         const mayBeTest = addressesInUse(sources).some((address) => address.isLoopback && !lists(file, address));
         if (!mayBeTest && !isOfOtherCluster(file, sources)) sources.push({ ...file, zone: undefined });

@@ -7,6 +7,16 @@ export interface Routed {
     /** The program wrote it. It may concern another zone, so the zone's owner does not get it. */
     isRaw?: boolean;
 }
+/** The cluster's members, in a form for JSON. */
+export interface SavedMembers {
+    group: string;
+    addresses: {
+        href: string;
+        needsProof: boolean;
+    }[];
+}
+/** The directory of each client. The GitHub Action passes the members from one process to the next. */
+export declare const directories: WeakMap<object, Directory>;
 /** The servers that a client knows, and which of them gets the next attempt. */
 export declare class Directory {
     #private;
@@ -14,6 +24,7 @@ export declare class Directory {
     readonly members: Learned;
     /** The servers run with `--dev`, by their list of members. */
     isDev: boolean;
+    savedMembers: SavedMembers | undefined;
     constructor(settings: Settings);
     get configured(): Server[];
     get hasSeveral(): boolean;
@@ -33,6 +44,7 @@ export declare class Directory {
     headersFor({ place }: Server): Record<string, string>;
     /** Takes note of the servers that an answer names. */
     onAnswer({ place }: Server, incoming: Incoming, { isRaw }: Routed): void;
+    learnMembers(saved: SavedMembers): void;
     /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
     onServed(server: Server, isApi: boolean): void;
     onFailure(server: Server): void;

@@ -1,18 +1,22 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Directory = void 0;
+exports.Directory = exports.directories = void 0;
+const address_js_1 = require("../settings/address.js");
 const sources_js_1 = require("../settings/sources.js");
 const hints_js_1 = require("./hints.js");
 const learned_js_1 = require("./learned.js");
 const server_js_1 = require("./server.js");
 const NOT_CONFIGURED = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other " +
     `machine: set TENURE_ENDPOINTS, or \`endpoints\` in ${sources_js_1.MACHINE_FILE}`;
+/** The directory of each client. The GitHub Action passes the members from one process to the next. */
+exports.directories = new WeakMap();
 /** The servers that a client knows, and which of them gets the next attempt. */
 class Directory {
     hosts;
     members;
     /** The servers run with `--dev`, by their list of members. */
     isDev = false;
+    savedMembers;
     #owner;
     #settings;
     /** The configured server that answered last, unless it has failed since. */
@@ -81,8 +85,17 @@ class Directory {
         this.#membersVersion = members.version;
         this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
-        if (discovery)
-            this.members.learn({ group: members.group, addresses });
+        this.learnMembers({
+            group: members.group,
+            addresses: addresses.map(({ href, needsProof }) => ({ href, needsProof })),
+        });
+    }
+    learnMembers(saved) {
+        if (!this.#settings.discovery)
+            return;
+        this.savedMembers = saved;
+        const addresses = saved.addresses.map(({ href, needsProof }) => Object.assign(new address_js_1.Address(href), { needsProof }));
+        this.members.learn({ group: saved.group, addresses });
     }
     /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
     onServed(server, isApi) {

@@ -1,6 +1,7 @@
 import { Cleanups } from "../cleanups.js";
 import type { Log } from "../log.js";
 import type { Settings } from "../settings/settings.js";
+import { Directory } from "./directory.js";
 import type { Answer } from "./outcome.js";
 import type { Request } from "./request.js";
 /** Sends a request to one server after another, until one knows its outcome. */
@@ -10,6 +11,7 @@ export declare class Transport {
     readonly patience: number;
     readonly log: Log;
     constructor(settings: Settings);
+    get directory(): Directory;
     /** Aborts when the client is closed. */
     get closed(): AbortSignal;
     /** Cancels all requests except cleanups, and refuses new ones. */

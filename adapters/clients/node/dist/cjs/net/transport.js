@@ -40,6 +40,9 @@ class Transport {
         this.#zone = settings.zone;
         this.#directory = new directory_js_1.Directory(settings);
     }
+    get directory() {
+        return this.#directory;
+    }
     /** Aborts when the client is closed. */
     get closed() {
         return this.#closer.signal;

@@ -2,6 +2,7 @@ import type { Log } from "../log.js";
 import { type Address } from "./address.js";
 import { type TomlValue } from "./toml.js";
 export declare const MACHINE_FILE = "/etc/tenure/client.toml";
+export declare const UNTRUSTED_FILE = "on Windows, any user may have created /etc/tenure/client.toml: name a file that you trust in TENURE_CLIENT_FILE";
 /** The settings that one source has. */
 export interface Source {
     /** Its path, if it is a file. */

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.MACHINE_FILE = void 0;
+exports.UNTRUSTED_FILE = exports.MACHINE_FILE = void 0;
 exports.hasAddresses = hasAddresses;
 exports.lists = lists;
 exports.sourcesOf = sourcesOf;
@@ -14,6 +14,7 @@ const credentials_js_1 = require("./credentials.js");
 const text_js_1 = require("./text.js");
 const toml_js_1 = require("./toml.js");
 exports.MACHINE_FILE = "/etc/tenure/client.toml";
+exports.UNTRUSTED_FILE = `on Windows, any user may have created ${exports.MACHINE_FILE}: name a file that you trust in TENURE_CLIENT_FILE`;
 const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery"];
 function hasAddresses({ urls, endpoints }) {
     return (urls ?? endpoints) !== undefined;
@@ -32,6 +33,8 @@ function sourcesOf(given, env, log) {
         const file = place && readIfPresent(place, !hasZone() || !sources.some(hasAddresses), log);
         if (!file)
             continue;
+        if (process.platform === "win32" && !named && place.file === exports.MACHINE_FILE)
+            log.warnOnce(exports.UNTRUSTED_FILE);
         files.push(file);
         const mayBeTest = addressesInUse(sources).some((address) => address.isLoopback && !lists(file, address));
         if (!mayBeTest && !isOfOtherCluster(file, sources))

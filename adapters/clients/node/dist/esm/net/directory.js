@@ -1,13 +1,16 @@
+import { Address } from "../settings/address.js";
 import { MACHINE_FILE } from "../settings/sources.js";
 import { membersIn, ownerIn } from "./hints.js";
 import { Learned } from "./learned.js";
 import { Host } from "./server.js";
 const NOT_CONFIGURED = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other " +
     `machine: set TENURE_ENDPOINTS, or \`endpoints\` in ${MACHINE_FILE}`;
+export const directories = new WeakMap();
 export class Directory {
     hosts;
     members;
     isDev = false;
+    savedMembers;
     #owner;
     #settings;
     #preferred;
@@ -66,8 +69,17 @@ export class Directory {
         this.#membersVersion = members.version;
         this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
-        if (discovery)
-            this.members.learn({ group: members.group, addresses });
+        this.learnMembers({
+            group: members.group,
+            addresses: addresses.map(({ href, needsProof }) => ({ href, needsProof })),
+        });
+    }
+    learnMembers(saved) {
+        if (!this.#settings.discovery)
+            return;
+        this.savedMembers = saved;
+        const addresses = saved.addresses.map(({ href, needsProof }) => Object.assign(new Address(href), { needsProof }));
+        this.members.learn({ group: saved.group, addresses });
     }
     onServed(server, isApi) {
         if (server.place.role === "configured")

@@ -30,6 +30,9 @@ export class Transport {
         this.#zone = settings.zone;
         this.#directory = new Directory(settings);
     }
+    get directory() {
+        return this.#directory;
+    }
     get closed() {
         return this.#closer.signal;
     }

@@ -6,6 +6,7 @@ import { apiKeyOf, authorityIn } from "./credentials.js";
 import { bare, readText, withoutKeys } from "./text.js";
 import { parseToml } from "./toml.js";
 export const MACHINE_FILE = "/etc/tenure/client.toml";
+export const UNTRUSTED_FILE = `on Windows, any user may have created ${MACHINE_FILE}: name a file that you trust in TENURE_CLIENT_FILE`;
 const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery"];
 export function hasAddresses({ urls, endpoints }) {
     return (urls ?? endpoints) !== undefined;
@@ -22,6 +23,8 @@ export function sourcesOf(given, env, log) {
         const file = place && readIfPresent(place, !hasZone() || !sources.some(hasAddresses), log);
         if (!file)
             continue;
+        if (process.platform === "win32" && !named && place.file === MACHINE_FILE)
+            log.warnOnce(UNTRUSTED_FILE);
         files.push(file);
         const mayBeTest = addressesInUse(sources).some((address) => address.isLoopback && !lists(file, address));
         if (!mayBeTest && !isOfOtherCluster(file, sources))
