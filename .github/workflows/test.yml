@@ -1,4 +1,4 @@
-# The README's tests. `.ci/run` has all checks of a commit.
+# The README's tests: all on Linux, and the portable crates' on macOS. `.ci/run` has all checks of a commit.
 name: Test
 on:
   push:
@@ -28,5 +28,5 @@ jobs:
       - run: cargo build --locked -p tenure-cli
       - run: adapters/packaging/build --program target/debug/tenure
       - run: adapters/packaging/release/try-archive target/dist/*.tar.gz
-      # The tests of the whole workspace need Linux.
-      - run: cargo test --locked --no-fail-fast -p tenure-core
+      # Tests of production servers, disks and processes need Linux.
+      - run: cargo test --locked --no-fail-fast -p tenure-core -p tenure-client -p tenure-host -p tenure-http -p tenure-tcp
