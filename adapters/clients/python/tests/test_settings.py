@@ -44,6 +44,17 @@ class WithFiles(unittest.TestCase):
         self.enterContext(only(HOME=str(self.home), XDG_CONFIG_HOME="", TENURE_CLIENT_FILE=""))
 
 
+class OnWindows(WithFiles):
+    def test_the_file_of_the_machine_gets_a_warning_unless_it_is_named(self) -> None:
+        self.machine.write_text('zone = "shop"')
+        self.enterContext(mock.patch("sys.platform", "win32"))
+        named = mock.patch.dict(os.environ, TENURE_CLIENT_FILE=str(self.machine))
+        with named, self.assertNoLogs("tenure"):
+            list(files.settings_files(lambda: True))
+        with self.assertLogs("tenure"):
+            self.assertEqual([it.zone for it in files.settings_files(lambda: True)], ["shop"])
+
+
 def settings(*urls: str, **options: Any) -> tuple[object, ...]:
     client = tenure.Client(urls or None, **options)
     found = client._servers.settings

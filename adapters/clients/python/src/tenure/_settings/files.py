@@ -2,6 +2,7 @@
 
 import os
 import re
+import sys
 import tomllib
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -107,6 +108,9 @@ def settings_files(is_needed: Callable[[], bool]) -> Iterator[SettingsFile]:
         )
     named = variable("TENURE_CLIENT_FILE")
     path = Path(os.path.expanduser(named)) if named else MACHINE_FILE
+    if sys.platform == "win32" and not named and os.path.exists(path):
+        cure = "name a file that you trust in TENURE_CLIENT_FILE"
+        log_once(f"on Windows, any user may have created {path}: {cure}")
     yield from _if_present(path, is_needed, bool(named))
 
 

@@ -92,6 +92,11 @@ public final class Settings {
                     + ". Set HOME or XDG_CONFIG_HOME to a folder of this user");
             }
         }
+        boolean isWindows = System.getProperty("os.name", "").startsWith("Windows");
+        if (isWindows && variables.text("client_file").isEmpty() && !Text.isAbsent(MACHINE_FILE)) {
+            warnings.add("on Windows, any user may have created " + MACHINE_FILE
+                + ": name a file that you trust in TENURE_CLIENT_FILE");
+        }
         variables.text("client_file").map(Text::path)
             .or(() -> Optional.of(MACHINE_FILE).filter(file -> !Text.isAbsent(file)))
             .ifPresent(this::addFile);
