@@ -136,17 +136,16 @@ fn a_command_that_waits_begins_though_it_was_stopped_and_waits_no_more_when_it_i
     }
 }
 
-/// A stall of the server for 5/12 of the ttl can end the command, so the ttl is long.
 #[test]
 fn a_suspended_keeper_is_continued_and_renews_the_lock() {
     let service = Service::start();
     let pid = service.file("pid");
     let script = format!("echo $$ >{pid}; exec sleep 600");
-    let mut locked = start_locked(&service, &["lock", "job", "--ttl", "9s"], &script);
+    let mut locked = start_locked(&service, &["lock", "job", "--ttl", "3s"], &script);
     wait_until("it runs", || !read(&pid).is_empty());
     let keeper = find_descendant(locked.id(), "tenure-keeper");
     signal("-STOP", keeper.expect("it runs"));
-    let held = service.run(&["acquire", "job", "--wait", "10s"]);
+    let held = service.run(&["acquire", "job", "--wait", "4s"]);
     assert_fails(&held, 124, &["the wait ended"]);
     signal("-TERM", locked.id());
     assert_eq!(locked.wait().expect("it is a child").signal(), Some(15));
