@@ -25,7 +25,8 @@ jobs:
       - uses: actions/checkout@v7
       # The container's user does not own the clone.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: adapters/packaging/build
+      - run: rustup component add llvm-tools
+      - run: adapters/packaging/build --train
       - run: adapters/packaging/release/try-archive target/dist/*.tar.gz
       - uses: actions/upload-artifact@v7
         with:

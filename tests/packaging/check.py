@@ -128,6 +128,20 @@ def test_a_release_needs_the_version_of_its_tag_everywhere() -> None:
     release.check_notes()
 
 
+def test_a_build_uses_and_publishes_its_profile() -> None:
+    release.check_profile()
+
+
+def test_the_training_needs_the_llvm_of_the_compiler() -> None:
+    release.check_wrong_llvm()
+
+
+def test_the_training_load_runs_without_an_error() -> None:
+    if os.environ["NAMESPACES"]:
+        run("ip", "link", "set", "lo", "up")
+    run("adapters/packaging/train.py", os.environ["TENURE"], "0")
+
+
 def new_host(package: str) -> Host:
     host = Host(network().attach()[1], results())
     host.install(package)
@@ -281,6 +295,9 @@ def test_the_script_refuses_wrong_arguments():
     for words, cause in [
         (["--program", "missing"], "no such file"),
         (["--revision=one"], "not a number"),
+        (["--profile=missing"], "no such file"),
+        (["--profile", "README.md"], "another version or machine"),
+        (["--train", "--profile", "README.md"], "only one of"),
         (["--program", os.environ["TENURE"], results()], "is not empty"),
     ]:
         done = subprocess.run(["adapters/packaging/build", *words], capture_output=True, text=True)

@@ -46,6 +46,43 @@ def build_on_a_mac(program: str) -> Path:
     return target / "dist"
 
 
+def with_stand_in(name: str, script: str) -> dict[str, str]:
+    """The environment of a build in which `script` replaces a tool."""
+    tool = folder() / name
+    tool.write_text(f"#!/bin/sh\n{script}\n")
+    tool.chmod(0o755)
+    return os.environ | {
+        "PATH": f"{tool.parent}:{os.environ['PATH']}",
+        "CARGO_TARGET_DIR": str(folder()),
+        "DPKG_DEB_COMPRESSOR_TYPE": "none",
+    }
+
+
+def check_profile() -> None:
+    cargo = """if [ "$1" = tree ]; then exec echo crate; fi
+until [ "$1" = --target ]; do shift; done
+echo "$CARGO_ENCODED_RUSTFLAGS" >"$CARGO_TARGET_DIR/$2.flags"
+install -D -s "$TENURE" "$CARGO_TARGET_DIR/$2/release/tenure"
+"""
+    variables = with_stand_in("cargo", cargo)
+    target = Path(variables["CARGO_TARGET_DIR"])
+    host = run("rustc", "--print", "host-tuple").strip()
+    profile = target / f"dist/tenure-{VERSION}-{host}.profdata"  # in the folder that is replaced
+    profile.parent.mkdir()
+    profile.write_text("counts")
+    sums = run("adapters/packaging/build", "--profile", profile, env=variables)
+    [used] = re.findall(r"-Cprofile-use=([^\x1f]*)", (target / f"{host}.flags").read_text())
+    assert Path(used).read_text() == profile.read_text() == "counts"
+    assert profile.name in sums
+
+
+def check_wrong_llvm() -> None:
+    variables = with_stand_in("rustc", "echo host: x86_64-linux-gnu; echo LLVM version: 2.0")
+    command = ["adapters/packaging/build", "--train"]
+    done = subprocess.run(command, capture_output=True, text=True, env=variables)
+    assert done.returncode == 2 and "rustup component add llvm-tools" in done.stderr, done
+
+
 def check_collect(linux: Path) -> None:
     mac, assets = build_on_a_mac("one"), folder() / "assets"
     archive = f"tenure-{VERSION}-{MAC}.tar.gz"

@@ -25,6 +25,10 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+#[cfg(feature = "mimalloc")]
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 fn main() -> ExitCode {
     if let Some(ended) = commands::lock::run_if_helper_process(std::env::args_os().skip(1)) {
         return ended.map_or_else(|exit| log_exit_and_return_code(&exit), ExitCode::from);
