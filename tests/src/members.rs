@@ -350,12 +350,25 @@ impl Members {
         assert!(old.is_none(), "member {member} runs already");
     }
 
-    /// Starts all members, and waits for a leader.
+    /// Starts all members, and waits for a leader. Also waits until each member has applied an entry,
+    /// since it refuses the features of later levels until then.
+    ///
+    /// # Panics
+    ///
+    /// That takes too long.
     pub fn start_all(&mut self) {
         for member in 1..=self.running.len() {
             self.start(member);
         }
         self.leader(PATIENCE);
+        let until = Instant::now() + PATIENCE;
+        let has_no_entry = |state: State| state.applied == Slot::default();
+        for member in 1..=self.running.len() {
+            while self.state(member, PATIENCE).is_none_or(has_no_entry) {
+                assert!(Instant::now() < until, "member {member} applies no entry");
+                std::thread::park_timeout(Duration::from_millis(5));
+            }
+        }
     }
 
     /// The process of a member.
