@@ -140,13 +140,14 @@ impl Groups {
         servers
     }
 
-    /// Kills a server, and starts it again.
+    /// Kills a server, starts it again, and waits until it listens or has refused to start.
     fn restart(&mut self, server: usize) {
         self.servers[server].kill();
         self.servers[server] = match server {
             HOME => self.run_home(self.home_flags),
             _ => self.run_join_line(server),
         };
+        self.servers[server].wait_until_listening();
     }
 
     fn state_of(&self, group: &str) -> String {

@@ -2,11 +2,15 @@
 
 use crate::{signals, watchdog};
 use rustix::process::{Pid, Signal, kill_process};
+use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::{Duration, Instant};
+
+/// For HTTP, native clients and peers.
+const SERVER_PORTS: usize = 3;
 
 /// A running process, whose output is read as it comes. Dropping this kills the process, also after
 /// a panic.
@@ -101,6 +105,14 @@ impl Process {
         self.is_over.is_some()
     }
 
+    /// Waits until a server listens on all of its ports, or has ended. This needs no connection, so it
+    /// also works for a server in another network namespace.
+    pub fn wait_until_listening(&self) {
+        crate::members::wait_until("the server listens or ends", || {
+            count_listeners(self.id()) >= SERVER_PORTS || !is_alive(self.id())
+        });
+    }
+
     /// The output so far, from standard output and standard error.
     pub fn output(&self) -> String {
         self.output.lock().lines.join("\n")
@@ -164,6 +176,24 @@ fn wait_until_stopped(id: u32) {
     crate::members::wait_until("all threads have stopped", || {
         thread_states(id).all(|state| matches!(state, 'T' | 'Z' | 'X'))
     });
+}
+
+/// The number of IPv4 sockets on which a process listens. See `proc_net_tcp` in the kernel's documentation.
+fn count_listeners(id: u32) -> usize {
+    const LISTENING: &str = "0A";
+    let Ok(table) = File::open(format!("/proc/{id}/net/tcp")) else {
+        return 0;
+    };
+    let files = std::fs::read_dir(format!("/proc/{id}/fd"));
+    let files = files.into_iter().flatten().flatten();
+    let files: Vec<_> = files.flat_map(|it| it.path().read_link()).collect();
+    // The table has the whole namespace, with the listeners first.
+    let rows = BufReader::new(table).lines().skip(1).map_while(Result::ok);
+    let listeners = rows.map_while(|row| {
+        let columns: Vec<_> = row.split_whitespace().collect();
+        (columns[3] == LISTENING).then(|| PathBuf::from(format!("socket:[{}]", columns[9])))
+    });
+    listeners.filter(|it| files.contains(it)).count()
 }
 
 /// The state of the thread or process with this folder in `/proc`, unless it is gone.
