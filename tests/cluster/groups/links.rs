@@ -61,7 +61,8 @@ fn a_forgotten_group_stops_when_it_reaches_home_and_at_each_start() {
     groups.assert_superseded(1);
     groups.restart(2);
     groups.assert_superseded(2);
-    assert!(!groups.servers[2].output().contains("listening"));
+    let has_run = |server: usize| groups.servers[server].output().contains("stopped, because");
+    assert!(has_run(1) && !has_run(2), "the second refuses to start");
     groups.servers[HOME].kill();
     groups.restart(1);
     groups.assert_superseded(1);
