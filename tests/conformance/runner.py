@@ -32,6 +32,8 @@ MANUAL = (ROOT / "README.md", ROOT / "docs/use/clients.md")
 # A folder for each release that has these clients, with programs that were written for them.
 PROGRAMS = ROOT / "tests/released/programs"
 RELEASES = ROOT / "tests/released/releases.txt"
+# The clients of this release turn a wait of 10 ms into none if they are preempted for that long.
+NEEDS_IDLE_MACHINE = "67d7e9d2"
 # These only end a test that hangs. The first is below the ttl `LONG` of the cases.
 CASE_SECONDS = 150
 CHECK_SECONDS = 300
@@ -88,6 +90,7 @@ class Run:
         self.room, self.clusters = room, clusters
         self.clients = installed(room)
         self.passed = self.failed = self.repeated = 0
+        self.idle_tests: list[Callable[[], Awaitable[None]]] = []
         self._only = os.environ.get("ONLY", "")
 
     async def test(self, name: str, body: Callable[[], Awaitable[object]]) -> None:
@@ -267,7 +270,11 @@ class Run:
             client = self.released_client(commit, language)
             for program in written:
                 name = f"{language}::client_of_{commit}::program_of_{program}"
-                tests.append(self.test(name, partial(run, program, client)))
+                test = partial(self.test, name, partial(run, program, client))
+                if commit == NEEDS_IDLE_MACHINE:
+                    self.idle_tests.append(test)
+                else:
+                    tests.append(test())
         await asyncio.gather(*tests)  # they mostly wait for a lease to end
 
     async def installed_tests(self, language: str) -> None:
@@ -367,6 +374,8 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         checks += [run.java_checks(), run.installed_tests("java")] if "java" in drivers else []
         checks += [run.test("runner::late_holders", a_late_holder_is_never_excused)]
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
+        for test in run.idle_tests:
+            await test()
         if plays := run.plays([case for case in CASES if case not in SLOW + HEAVY], drivers):
             await start(clusters.plain, clusters.secure)
             await run.cases(plays)
