@@ -23,16 +23,23 @@ public final class Settings {
     private final List<Source> files = new ArrayList<>();
     private Optional<Boolean> discovery = Optional.empty();
 
+    /** The default file for all users, and the name of the operating system. */
+    record Machine(Path file, String system) { }
+
     private Settings() { }
 
     /** The options have the keys of a file, and "ca". Without an environment, no file is read either. */
     public static Settings load(Map<String, ?> options, Optional<Map<String, String>> environment) {
+        return load(options, environment, new Machine(MACHINE_FILE, System.getProperty("os.name", "")));
+    }
+
+    static Settings load(Map<String, ?> options, Optional<Map<String, String>> environment, Machine machine) {
         try {
             Settings settings = new Settings();
             Source given = Source.ofOptions(options);
             settings.add(given);
             settings.addZone(given);
-            environment.ifPresent(settings::addEnvironmentAndFiles);
+            environment.ifPresent(variables -> settings.addEnvironmentAndFiles(variables, machine));
             settings.completeAddresses();
             return settings;
         } catch (IllegalArgumentException cause) {
@@ -77,7 +84,7 @@ public final class Settings {
         return warnings.stream().map(Text::withoutSecrets).toList();
     }
 
-    private void addEnvironmentAndFiles(Map<String, String> environment) {
+    private void addEnvironmentAndFiles(Map<String, String> environment, Machine machine) {
         Source variables = Source.ofEnvironment(environment);
         add(variables);
         addZone(variables);
@@ -92,13 +99,13 @@ public final class Settings {
                     + ". Set HOME or XDG_CONFIG_HOME to a folder of this user");
             }
         }
-        boolean isWindows = System.getProperty("os.name", "").startsWith("Windows");
-        if (isWindows && variables.text("client_file").isEmpty() && !Text.isAbsent(MACHINE_FILE)) {
-            warnings.add("on Windows, any user may have created " + MACHINE_FILE
+        boolean isWindows = machine.system().startsWith("Windows");
+        if (isWindows && variables.text("client_file").isEmpty() && !Text.isAbsent(machine.file())) {
+            warnings.add("on Windows, any user may have created " + machine.file()
                 + ": name a file that you trust in TENURE_CLIENT_FILE");
         }
         variables.text("client_file").map(Text::path)
-            .or(() -> Optional.of(MACHINE_FILE).filter(file -> !Text.isAbsent(file)))
+            .or(() -> Optional.of(machine.file()).filter(file -> !Text.isAbsent(file)))
             .ifPresent(this::addFile);
         files.forEach(this::addZoneOfFile); // only the key in use tells which file is about another cluster
     }

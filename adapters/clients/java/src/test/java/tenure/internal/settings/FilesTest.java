@@ -65,6 +65,22 @@ class FilesTest {
     }
 
     @Test
+    void onWindowsTheDefaultFileGetsAWarningUnlessItIsNamed() throws IOException {
+        Path file = home.resolve("machine.toml");
+        var windows = new Settings.Machine(file, "Windows 11");
+        var unnamed = Optional.of(Map.of("XDG_CONFIG_HOME", "" + home));
+        var named = Optional.of(Map.of("XDG_CONFIG_HOME", "" + home, "TENURE_CLIENT_FILE", "" + file));
+        assertEquals(List.of(), Settings.load(LOOPBACK, unnamed, windows).warnings());
+
+        Files.writeString(file, "zone = 'prod'");
+        Settings settings = Settings.load(LOOPBACK, unnamed, windows);
+        assertEquals(Optional.of("prod"), settings.zone());
+        assertTrue(settings.warnings().toString().contains("any user may have created"));
+        assertEquals(List.of(), Settings.load(LOOPBACK, named, windows).warnings());
+        assertEquals(List.of(), Settings.load(LOOPBACK, unnamed, new Settings.Machine(file, "Linux")).warnings());
+    }
+
+    @Test
     void aLoginBelowAFileIsAbsent() throws IOException {
         Files.createFile(home.resolve("tenure"));
         assertEquals(List.of(), load(LOOPBACK, "").warnings());
