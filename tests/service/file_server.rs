@@ -30,14 +30,14 @@ async fn wait_until_lost<W: World>(world: &W, file: &str) {
 
 pub(crate) async fn a_file_opens_with_a_valid_lock_only(world: impl World) {
     let (files, file) = (files(&world, LONG), world.name());
-    let pass = files
+    let token = files
         .open("ann", &file, Access::Write, NOW)
         .await
         .expect("it is free");
-    assert_eq!(files.write(&file, pass, b"one").await, Ok(()));
-    assert_eq!(files.read(&file, pass).await, Ok(b"one".to_vec()));
+    assert_eq!(files.write(&file, token, b"one").await, Ok(()));
+    assert_eq!(files.read(&file, token).await, Ok(b"one".to_vec()));
 
-    let mut forged = pass;
+    let mut forged = token;
     forged.token.0[0] ^= 1;
     assert_eq!(files.read(&file, forged).await, Err(Refused::Forged));
     assert_eq!(
@@ -47,18 +47,21 @@ pub(crate) async fn a_file_opens_with_a_valid_lock_only(world: impl World) {
     assert_eq!(files.close(&file, forged).await, Err(Refused::Forged));
     let other = world.name();
     // The token is valid only for its own file.
-    let refused = files.write(&other, pass, b"two").await;
-    assert_eq!(refused, Err(Refused::Over));
+    let refused = files.write(&other, token, b"two").await;
+    assert_eq!(refused, Err(Refused::NotHeld));
 
-    assert_eq!(files.close(&file, pass).await, Ok(false));
-    assert_eq!(files.write(&file, pass, b"two").await, Err(Refused::Over));
-    assert_eq!(files.read(&file, pass).await, Err(Refused::Over));
+    assert_eq!(files.close(&file, token).await, Ok(false));
+    assert_eq!(
+        files.write(&file, token, b"two").await,
+        Err(Refused::NotHeld)
+    );
+    assert_eq!(files.read(&file, token).await, Err(Refused::NotHeld));
     assert_eq!(files.store().read(&file), b"one");
 }
 
 pub(crate) async fn a_later_client_learns_the_holder_and_its_queue_position(world: impl World) {
     let (files, file) = (files(&world, LONG), world.name());
-    let pass = files
+    let token = files
         .open("ann", &file, Access::Write, NOW)
         .await
         .expect("it is free");
@@ -79,12 +82,12 @@ pub(crate) async fn a_later_client_learns_the_holder_and_its_queue_position(worl
             .expect("it is answered");
         assert_eq!((held.waiting, &*held.waiters[0].name), (1, "bob"));
         assert_eq!(files.open("cy", &file, Access::Write, NOW).await, busy(1));
-        files.close(&file, pass).await.expect("it is answered")
+        files.close(&file, token).await.expect("it is answered")
     };
     let bob = files.open("bob", &file, Access::Read, LONG);
     let (bob, already) = crate::cases::both(bob, first).await;
     let bob = bob.expect("ann has closed it");
-    assert!(!already && bob.fence > pass.fence);
+    assert!(!already && bob.fence > token.fence);
     assert_eq!(
         files.write(&file, bob, b"two").await,
         Err(Refused::ReadOnly)
@@ -104,7 +107,10 @@ pub(crate) async fn a_late_writer_is_refused_by_its_older_fence(world: impl Worl
         .expect("it is free");
     // Ann's machine pauses. Her lock expires, and Bob writes.
     wait_until_lost(&world, &file).await;
-    assert_eq!(files.write(&file, late, b"ann").await, Err(Refused::Over));
+    assert_eq!(
+        files.write(&file, late, b"ann").await,
+        Err(Refused::NotHeld)
+    );
     let bob = open(&files, &file).await;
     assert_eq!(files.store().write(&file, bob.fence, b"bob"), Ok(()));
     // Her write was checked before the pause, and arrives late.
@@ -116,8 +122,8 @@ pub(crate) async fn a_late_writer_is_refused_by_its_older_fence(world: impl Worl
 }
 
 async fn open<L: LockService>(files: &Files<L>, file: &str) -> TokenText {
-    let pass = files.open("bob", file, Access::Write, LONG).await;
-    pass.expect("it is free")
+    let token = files.open("bob", file, Access::Write, LONG).await;
+    token.expect("it is free")
 }
 
 /// The code in the manual is the code that runs.

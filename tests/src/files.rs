@@ -1,5 +1,5 @@
 //! The example of `docs/use/fencing.md`: a file server that opens files under locks. Only the server
-//! uses the lock service. Its clients get passes.
+//! uses the lock service. Its clients get lock tokens.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -26,14 +26,14 @@ pub enum Refused {
         /// How many clients would get the file before.
         before: u64,
     },
-    /// The pass is over: the file was closed, or the pass was not renewed in time.
-    #[error("the pass is over")]
-    Over,
-    /// The pass does not belong to this file.
-    #[error("it is no pass for this file")]
+    /// The lock has ended: the file was closed, or the lock was not renewed in time.
+    #[error("the lock has ended")]
+    NotHeld,
+    /// The token does not belong to this file.
+    #[error("the token is not for this file")]
     Forged,
-    /// The pass allows only reading.
-    #[error("the pass is for reading")]
+    /// The token allows only reading.
+    #[error("the token is for reading")]
     ReadOnly,
     /// A later holder has written.
     #[error("fence {seen} has written already")]
@@ -51,7 +51,7 @@ pub enum Refused {
 pub struct Files<L> {
     locks: L,
     store: Store,
-    /// How long a pass lasts without a renewal.
+    /// How long a lock lasts without a renewal.
     ttl: Duration,
 }
 
@@ -62,7 +62,7 @@ impl<L: LockService> Files<L> {
         Self { locks, store, ttl }
     }
 
-    /// Opens a file for a client. Returns the client's pass.
+    /// Opens a file for a client. Returns the client's token.
     ///
     /// # Errors
     ///
@@ -99,9 +99,9 @@ impl<L: LockService> Files<L> {
     ///
     /// # Errors
     ///
-    /// The pass does not open the file, or not any more.
-    pub async fn read(&self, file: &str, pass: TokenText) -> Result<Vec<u8>, Refused> {
-        self.check(file, pass).await?;
+    /// The token does not open the file, or not any more.
+    pub async fn read(&self, file: &str, token: TokenText) -> Result<Vec<u8>, Refused> {
+        self.check(file, token).await?;
         Ok(self.store.read(file))
     }
 
@@ -109,33 +109,33 @@ impl<L: LockService> Files<L> {
     ///
     /// # Errors
     ///
-    /// The pass does not open the file, not any more, or only for reading.
-    pub async fn write(&self, file: &str, pass: TokenText, bytes: &[u8]) -> Result<(), Refused> {
-        if self.check(file, pass).await? != Mode::Exclusive {
+    /// The token does not open the file, not any more, or only for reading.
+    pub async fn write(&self, file: &str, token: TokenText, bytes: &[u8]) -> Result<(), Refused> {
+        if self.check(file, token).await? != Mode::Exclusive {
             return Err(Refused::ReadOnly);
         }
-        // The pass may have ended since it was checked. The store has the last word.
-        self.store.write(file, pass.fence, bytes)
+        // The lock may have ended since the check, so the store compares fencing tokens too.
+        self.store.write(file, token.fence, bytes)
     }
 
-    /// Closes a file. Returns whether the pass had ended before.
+    /// Closes a file. Returns whether the lock had ended before.
     ///
     /// # Errors
     ///
-    /// The pass does not belong to this file.
-    pub async fn close(&self, file: &str, pass: TokenText) -> Result<bool, Refused> {
+    /// The token does not belong to this file.
+    pub async fn close(&self, file: &str, token: TokenText) -> Result<bool, Refused> {
         let held = Held {
-            proof: proof_of(file, pass)?,
+            proof: proof_of(file, token)?,
             ttl: None,
         };
         self.locks.release(&held).await.map_err(refused)
     }
 
-    /// Checks that the pass opens the file now. Returns its mode.
-    async fn check(&self, file: &str, pass: TokenText) -> Result<Mode, Refused> {
-        let verify = Verify::from(proof_of(file, pass)?);
+    /// Checks that the token opens the file now. Returns its mode.
+    async fn check(&self, file: &str, token: TokenText) -> Result<Mode, Refused> {
+        let verify = Verify::from(proof_of(file, token)?);
         let verdict = self.locks.verify(verify).await.map_err(refused)?;
-        verdict.held.map(|held| held.mode).ok_or(Refused::Over)
+        verdict.held.map(|held| held.mode).ok_or(Refused::NotHeld)
     }
 
     /// The store with the content of the files.
@@ -182,8 +182,8 @@ fn key_of(file: &str) -> Result<Key, Refused> {
     key.map_err(|error| Refused::NoService(Error::Invalid(error.to_string())))
 }
 
-fn proof_of(file: &str, pass: TokenText) -> Result<Proof, Refused> {
-    Ok(Proof::by_text(key_of(file)?, pass))
+fn proof_of(file: &str, token: TokenText) -> Result<Proof, Refused> {
+    Ok(Proof::by_text(key_of(file)?, token))
 }
 
 fn refused(error: Error) -> Refused {
