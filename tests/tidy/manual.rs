@@ -64,7 +64,8 @@ fn the_readmes_of_the_clients_keep_their_budget() {
     let clients = std::fs::read_dir(source::root().join("adapters/clients")).expect("it is there");
     let readmes = clients
         .flatten()
-        .filter_map(|client| std::fs::read_to_string(client.path().join("README.md")).ok());
+        .filter_map(|client| std::fs::read_to_string(client.path().join("README.md")).ok())
+        .chain([source::read("adapters/client/README.md")]);
     assert_within_budget(readmes.map(|text| words(&text)).sum(), 8_000);
 }
 

@@ -1,4 +1,4 @@
-"""Measures what the client costs. It is no test: README.md has its figures.
+"""Measures what the client costs. It is no test: docs/operate/performance.md has its figures.
 
     python benchmark.py [cycles] [idle] [busy]
 

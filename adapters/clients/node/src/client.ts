@@ -131,7 +131,11 @@ export class Client implements AsyncDisposable {
 
     /**
      * Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended.
-     * Pass `exclusive: true`, or a second process can adopt the same token.
+     * Pass `exclusive: true`, or a second process can adopt the same token. If an exclusive adoption gets no answer,
+     * the lock may stay held until it expires, or indefinitely with `ttl: "none"`.
+     *
+     * Without `exclusive`, locks with `ttl=connection` are refused. If the ttl is 10 s, checking for this takes 4 s,
+     * and fails with `not-leased` if another process renews meanwhile.
      */
     async adopt(name: Name, token: string, { renew = true, exclusive, signal }: AdoptOptions = {}): Promise<Lock> {
         const takeOver = exclusive ? adoptExclusively : adopt;

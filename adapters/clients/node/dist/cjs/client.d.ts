@@ -34,7 +34,11 @@ export declare class Client implements AsyncDisposable {
     wrap<This, Args extends unknown[], T>(names: Names | ((...args: NoInferred<Args>) => Names), ...block: WithOptions<LockOptions, (this: This, ...args: Args) => T | PromiseLike<T>>): (this: This, ...args: Args) => Promise<T>;
     /**
      * Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended.
-     * Pass `exclusive: true`, or a second process can adopt the same token.
+     * Pass `exclusive: true`, or a second process can adopt the same token. If an exclusive adoption gets no answer,
+     * the lock may stay held until it expires, or indefinitely with `ttl: "none"`.
+     *
+     * Without `exclusive`, locks with `ttl=connection` are refused. If the ttl is 10 s, checking for this takes 4 s,
+     * and fails with `not-leased` if another process renews meanwhile.
      */
     adopt(name: Name, token: string, { renew, exclusive, signal }?: AdoptOptions): Promise<Lock>;
     /** The grant by which an `owner` of this client's user holds a lock, or `null`. */

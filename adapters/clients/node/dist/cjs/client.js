@@ -99,7 +99,11 @@ class Client {
     }
     /**
      * Takes over a lock by the `name` and `token` of its grant. Rejects with a `LockLost` if that has ended.
-     * Pass `exclusive: true`, or a second process can adopt the same token.
+     * Pass `exclusive: true`, or a second process can adopt the same token. If an exclusive adoption gets no answer,
+     * the lock may stay held until it expires, or indefinitely with `ttl: "none"`.
+     *
+     * Without `exclusive`, locks with `ttl=connection` are refused. If the ttl is 10 s, checking for this takes 4 s,
+     * and fails with `not-leased` if another process renews meanwhile.
      */
     async adopt(name, token, { renew = true, exclusive, signal } = {}) {
         const takeOver = exclusive ? claim_js_1.adoptExclusively : claim_js_1.adopt;

@@ -161,8 +161,12 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         """A claim for a grant that exists. It raises `LockLost` if that grant has ended.
 
         With `exclusive` the lock gets a new token and fencing token, so that only one process can
-        adopt it. That needs version 0.3 on all servers. Without it, two processes that adopt one
-        token both hold the lock.
+        adopt it. That needs version 0.3 on all servers. If the adoption gets no answer, the lock
+        may stay held until it expires, or indefinitely with `ttl=None`.
+
+        Without `exclusive`, two processes that adopt one token both hold the lock. That form
+        refuses locks with `ttl=connection`. If the ttl is 10 s, checking for this takes 4 s beyond
+        any `timeout`, and fails with `not-leased` if another process renews meanwhile.
         """
         if not isinstance(token, str) or not token.strip():
             raise ValueError("adopt() needs the token of a lock")

@@ -27,7 +27,15 @@ class NotAcquired(TenureError):
 
 
 class Deadlock(NotAcquired):
-    """The claim would wait for a lock that its own thread or task holds in an open block."""
+    """The claim would wait for a lock that its own thread or task holds in an open block.
+
+    The code is `deadlock`, or `wait-timeout` with a finite `wait`. A claim with `wait=0` is an
+    ordinary try.
+
+    A nested claim warns and waits instead if the outer lock could end meanwhile: with
+    `renew=False`, in an exit stack, or in a suspended generator. With threads, a block entered by a
+    fixture or another finished call does not count as enclosing.
+    """
 
 
 class Owned(TenureError):
