@@ -4,6 +4,7 @@ use serde_json::Value;
 use std::process::Command;
 use tenure_tests::binary::tenure;
 use tenure_tests::doctor::is_about_speed;
+use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
 use tenure_tests::network::in_network_namespace;
 
@@ -86,6 +87,57 @@ fn a_doctor_finds_what_is_wrong_and_nothing_else() {
     let lost = reported_problems(&["--endpoints", &endpoints]);
     let needed = "wrong: 1 of 3 voters answer, and 2 are needed".to_owned();
     assert!(lost.contains(&needed), "{lost:?}");
+}
+
+#[test]
+fn a_file_that_a_server_refuses_is_invalid() {
+    let members = Members::new(1);
+    let valid = members.listen_config(1);
+    let file = members.config_file(1).display().to_string();
+    let notify = "[notify]\nurl = \"https://localhost/\"";
+    let http = members.http(1).to_string();
+    for (text, cause) in [
+        (valid.replace(&http, "192.0.2.1:7600"), "loopback"),
+        (format!("tls = \"absent\"\n{valid}"), "absent"),
+        (
+            format!("{valid}{notify}\ntoken_file = \"absent\""),
+            "absent",
+        ),
+        (format!("{valid}{notify}\nca_file = \"absent\""), "absent"),
+    ] {
+        std::fs::write(&file, &text).expect("there is room");
+        let start = members.command(1).output().expect("it runs");
+        let error = String::from_utf8_lossy(&start.stderr);
+        assert!(error.contains(cause), "{text}: {error}");
+        let problems = reported_problems(&["--config", &file]);
+        let invalid = format!("wrong: {file} is invalid");
+        assert!(problems.contains(&invalid), "{text}: {problems:?}");
+    }
+}
+
+#[test]
+fn voters_with_wrong_http_addresses_still_count_for_the_majority() {
+    let mut members = Members::new(3);
+    members.start_all();
+    wait_until_leader_known(&members);
+    let unused = Members::new(3);
+    let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
+    for member in [2, 3] {
+        let path = format!("/v1/members/{member}?http={}", unused.http(member));
+        let changed = http
+            .request("PATCH", &path, &[], PATIENCE)
+            .expect("it answers");
+        assert_eq!(changed.status, 200, "{changed:?}");
+    }
+    let endpoint = members.client(1).to_string();
+    assert_eq!(
+        reported_problems(&["--endpoints", &endpoint]),
+        [
+            "wrong: server 2 does not answer",
+            "wrong: server 3 does not answer",
+            "odd: a majority works, but only 1 of 3 voters answer over HTTP",
+        ]
+    );
 }
 
 /// This server reports that it knows no leader, and the others that it is down.

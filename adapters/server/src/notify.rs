@@ -10,7 +10,7 @@ mod webhook;
 pub use server_state::Reporter;
 pub use systemd::NOTIFY_SOCKET;
 pub(crate) use webhook::POSTED;
-pub use webhook::WebhookError;
+pub use webhook::{WebhookError, check_webhook};
 
 use crate::settings::Settings;
 use server_state::ServerState;

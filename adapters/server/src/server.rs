@@ -90,6 +90,15 @@ impl Server {
         Box::pin(Self::open(settings, report))
     }
 
+    /// Checks the addresses and certificates as a start does, but opens no port.
+    ///
+    /// # Errors
+    ///
+    /// The error with which the start would fail.
+    pub async fn check_listener_settings(settings: &Settings) -> Result<(), StartError> {
+        ListenerSettings::resolve(settings).await.map(drop)
+    }
+
     async fn open(settings: &Settings, report: &Reporter) -> Result<Self, StartError> {
         let [for_natives, for_http] = connection_limits(open_file_limit::raise())?;
         // Listen first, so that a second server on the same machine fails before it touches any
@@ -386,15 +395,32 @@ struct Listeners {
     operator_certs: OperatorCerts,
 }
 
-impl Listeners {
-    async fn bind(settings: &Settings) -> Result<Self, StartError> {
+/// What the listeners need, resolved and checked without opening a port.
+struct ListenerSettings {
+    peers: ListenAddress,
+    clients: ListenAddress,
+    http: ListenAddress,
+    has_tls: bool,
+    operator_certs: OperatorCerts,
+    folder: Option<CertificateFolder>,
+}
+
+#[derive(Clone, Copy)]
+struct ListenAddress {
+    /// Who connects here, for messages.
+    purpose: &'static str,
+    address: SocketAddr,
+}
+
+impl ListenerSettings {
+    async fn resolve(settings: &Settings) -> Result<Self, StartError> {
         let member = &settings.member;
         let peers = resolve_listen_address("peers", &member.peer, settings.bind).await?;
         let clients =
             resolve_listen_address("native clients", &member.client, settings.bind).await?;
         let http = resolve_listen_address("HTTP", &member.http, settings.bind).await?;
         let found = [peers, clients, http];
-        let remote = found.iter().filter(|(_, at)| !is_local(*at)).count();
+        let remote = found.iter().filter(|at| !is_local(at.address)).count();
         if remote != 0 && remote != found.len() {
             return Err(StartError::MixedAddresses);
         }
@@ -408,11 +434,26 @@ impl Listeners {
             folder.warn_unused_without_tls();
         }
         Ok(Self {
-            peers: listen(peers, Listener::bind).await?,
-            clients: listen(clients, Listener::bind).await?,
-            http: listen(http, |address| HttpListener::listen(address, folder)).await?,
+            peers,
+            clients,
+            http,
             has_tls,
             operator_certs,
+            folder,
+        })
+    }
+}
+
+impl Listeners {
+    async fn bind(settings: &Settings) -> Result<Self, StartError> {
+        let resolved = ListenerSettings::resolve(settings).await?;
+        let bind_http = |address| HttpListener::listen(address, resolved.folder);
+        Ok(Self {
+            peers: listen(resolved.peers, Listener::bind).await?,
+            clients: listen(resolved.clients, Listener::bind).await?,
+            http: listen(resolved.http, bind_http).await?,
+            has_tls: resolved.has_tls,
+            operator_certs: resolved.operator_certs,
         })
     }
 
@@ -462,16 +503,16 @@ impl Listeners {
     }
 }
 
-/// The purpose `purpose`, with the address at which this server must listen so that others reach it at
-/// `address`.
+/// Where this server must listen so that others reach it at `address`.
 async fn resolve_listen_address(
     purpose: &'static str,
     address: &str,
     bind: Option<IpAddr>,
-) -> Result<(&'static str, SocketAddr), StartError> {
+) -> Result<ListenAddress, StartError> {
     let meant = Address::meant(address).ok();
     if let (Some(ip), Some(port)) = (bind, meant.as_ref().map(Address::port)) {
-        return Ok((purpose, SocketAddr::new(ip, port)));
+        let address = SocketAddr::new(ip, port);
+        return Ok(ListenAddress { purpose, address });
     }
     let found = resolve(address).await.map_err(|error| StartError::Listen {
         purpose,
@@ -489,11 +530,14 @@ async fn resolve_listen_address(
             found.ip()
         );
     }
-    Ok((purpose, found))
+    Ok(ListenAddress {
+        purpose,
+        address: found,
+    })
 }
 
 async fn listen<T, F: Future<Output = io::Result<T>>>(
-    (purpose, address): (&'static str, SocketAddr),
+    ListenAddress { purpose, address }: ListenAddress,
     bind: impl FnOnce(SocketAddr) -> F,
 ) -> Result<T, StartError> {
     bind(address).await.map_err(|error| StartError::Listen {

@@ -25,6 +25,15 @@ const BACKOFF_MIN: Duration = Duration::from_millis(100);
 /// How often the message that the server stops is tried.
 const LAST_ATTEMPTS: u32 = 3;
 
+/// Checks the webhook's files as a start does, but posts nothing.
+///
+/// # Errors
+///
+/// The error with which the start would fail.
+pub fn check_webhook(webhook: &Webhook) -> Result<(), WebhookError> {
+    Endpoint::open(webhook).map(drop)
+}
+
 /// Sends the messages of one process.
 pub(super) struct WebhookPoster {
     endpoint: Endpoint,

@@ -27,7 +27,7 @@ pub(super) struct ClusterFindings {
     pub(super) servers: ClusterState,
     /// How long the collection took. Each answer is from some moment in this time.
     pub(super) elapsed: Duration,
-    /// The shared configuration. Empty without a leader, since no server reports it then.
+    /// The shared configuration. Empty without a majority, which must confirm the read.
     pub(super) config: ConfigBody<'static>,
     /// The locks with the longest queues.
     pub(super) locks: Vec<LockBody<'static>>,

@@ -11,7 +11,10 @@ use tenure_core::base::value_parsers::Address;
 use tenure_rt::net::resolve_all;
 use tenure_rt::open_file_limit;
 use tenure_server::console::shell_quote;
-use tenure_server::{ClusterSource, JoinCredential, Settings, TokenKeyLocation, token_key};
+use tenure_server::notify::check_webhook;
+use tenure_server::{
+    ClusterSource, JoinCredential, Server, Settings, StartError, TokenKeyLocation, token_key,
+};
 
 mod data_dir;
 
@@ -19,16 +22,14 @@ mod data_dir;
 const FILES_MIN: usize = 2_000;
 
 pub(super) async fn run_checks(file: &Path) -> Vec<Check> {
-    let name = file.display();
     let settings = match Settings::load(file) {
         Ok(settings) => settings,
-        Err(error) => {
-            let check = Check::error("file", format!("{name} is invalid"));
-            let fix = "correct it: docs/reference/configuration.md explains each setting";
-            return vec![check.with_cause(error.to_string()).with_fix(fix)];
-        }
+        Err(error) => return vec![invalid_file_error(file, error.to_string())],
     };
-    let mut checks = vec![Check::good("file", format!("{name} is valid"))];
+    let mut checks = vec![match find_start_error(&settings).await {
+        Some(error) => invalid_file_error(file, error),
+        None => Check::good("file", format!("{} is valid", file.display())),
+    }];
     checks.push(check_token_key(&settings.token_key, &settings.data));
     init_server_credentials(file, &settings);
     checks.extend(check_token_key_mismatch(&settings).await);
@@ -43,6 +44,23 @@ pub(super) async fn run_checks(file: &Path) -> Vec<Check> {
         checks.push(check_members_reachable(&join.addresses).await);
     }
     checks
+}
+
+fn invalid_file_error(file: &Path, cause: String) -> Check {
+    Check::error("file", format!("{} is invalid", file.display()))
+        .with_cause(cause)
+        .with_fix("correct it: docs/reference/configuration.md explains each setting")
+}
+
+/// Why a server would refuse these addresses, or the files of its certificates or webhook.
+async fn find_start_error(settings: &Settings) -> Option<String> {
+    match Server::check_listener_settings(settings).await {
+        // `check_listen_addresses` reports a host name that does not resolve.
+        Ok(()) | Err(StartError::Listen { .. }) => {}
+        Err(error) => return Some(error.to_string()),
+    }
+    let error = check_webhook(settings.webhook.as_ref()?).err()?;
+    Some(format!("the webhook: {error}"))
 }
 
 /// Lets this process connect like that server would, with its token key or its invitation.

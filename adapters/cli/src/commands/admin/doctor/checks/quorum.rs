@@ -46,7 +46,7 @@ fn check_leader(found: &ClusterFindings) -> Check {
 }
 
 /// The number of voters that answer, of those that a majority needs, and of all.
-pub(super) fn count_voters(servers: &ClusterState) -> [usize; 3] {
+fn count_voters(servers: &ClusterState) -> [usize; 3] {
     let votes = |server: &&ServerBody| matches!(&*server.role, "voter" | QUORUM_ONLY);
     let voters = servers.servers.iter().filter(votes);
     let all = voters.clone().count();
@@ -54,14 +54,27 @@ pub(super) fn count_voters(servers: &ClusterState) -> [usize; 3] {
     [up, all / 2 + 1, all]
 }
 
+/// Whether a majority answers, or has confirmed the read of the configuration. Servers whose HTTP
+/// addresses are unreachable may still vote.
+pub(super) fn has_majority(found: &ClusterFindings) -> bool {
+    let [up, needed, _] = count_voters(&found.servers);
+    up >= needed || !found.config.members.is_empty()
+}
+
 fn check_majority(found: &ClusterFindings) -> Check {
     let [up, needed, all] = count_voters(&found.servers);
     let answering = found.servers.up_servers().count();
-    if up < needed {
+    if !has_majority(found) {
         let summary = format!("{up} of {all} voters answer, and {needed} are needed");
         return alerts::NO_LEADER.error(summary)
             .with_cause("without a majority no client can take, renew or release a lock")
             .with_fix("start the servers that are down; they need only their data directories. If those are lost: tenure snapshot save --help");
+    }
+    if up < needed {
+        let summary = format!("a majority works, but only {up} of {all} voters answer over HTTP");
+        return alerts::WRONG_ADDRESS.warning(summary)
+            .with_cause("the servers are connected, but their stored HTTP addresses are unreachable")
+            .with_fix("check the firewalls; for each server that has moved, run `tenure member set ID peer=HOST:PORT client=HOST:PORT http=HOST:PORT`");
     }
     if found.has_too_few_members() {
         let required = found.config.members_min;

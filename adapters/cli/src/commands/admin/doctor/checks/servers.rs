@@ -16,12 +16,12 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let servers = &found.servers;
     let count = servers.servers.len();
     let all_answer = Check::good(GROUP, format!("{count} of {count} answer"));
-    let [up, needed, _] = quorum::count_voters(servers);
+    let has_majority = quorum::has_majority(found);
     let mut checks = all_answer.or_problems(
         servers
             .down_servers()
             .filter(|(server, _)| !found.joining_servers().any(|id| id == server.id))
-            .map(|down| diagnose_down_server(down, up >= needed)),
+            .map(|(server, error)| diagnose_down_server(server, error, has_majority)),
     );
     checks.extend(check_program_versions(servers));
     checks.extend(token_keys::run_checks(servers));
@@ -40,7 +40,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
 
 /// The result for a server that does not answer. The error shows the likely cause. Members can be
 /// changed only with a majority.
-fn diagnose_down_server((server, error): (&ServerBody, &str), has_majority: bool) -> Check {
+fn diagnose_down_server(server: &ServerBody, error: &str, has_majority: bool) -> Check {
     let id = server.id;
     let error_has = |words: &[&str]| words.iter().any(|word| error.contains(word));
     let down = |cause: &str| {
@@ -65,6 +65,10 @@ fn diagnose_down_server((server, error): (&ServerBody, &str), has_majority: bool
     } else if error_has(&["no answer", "timed out"]) {
         down("its process hangs, or its machine or the network to it is down").with_fix(format!(
             "check that machine: is it up, does the process run, does a firewall drop packets? {if_lost}"
+        ))
+    } else if error_has(&["unreachable", "No route to host"]) {
+        down("its machine is down, or its address is unreachable").with_fix(format!(
+            "check that machine and the network. If the server has moved, run `tenure member set {id} peer=HOST:PORT client=HOST:PORT http=HOST:PORT`{when}. {if_lost}"
         ))
     } else if error_has(&["lookup", "not known", "resolve"]) {
         let fix = format!("correct the name in DNS, or the address: {set_http}");

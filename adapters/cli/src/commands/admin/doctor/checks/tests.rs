@@ -98,6 +98,8 @@ fn faults() -> Vec<Fault> {
     vec![
         ("/servers/1", down_server("Connection refused (os error 111)"), Wrong, "server 2 does not answer", "no program listens", "start it"),
         ("/servers/1", down_server("no answer within 1 s"), Wrong, "server 2 does not answer", "hangs", "firewall"),
+        ("/servers/1", down_server("No route to host (os error 113)"), Wrong, "server 2 does not answer", "machine is down", "member set 2 peer="),
+        ("/servers/1", down_server("Network is unreachable (os error 101)"), Wrong, "server 2 does not answer", "machine is down", "member set 2 peer="),
         ("/servers/1", down_server("failed to lookup address information"), Wrong, "server 2 does not answer", "can't be resolved", "member set 2 http="),
         ("/servers/1", down_server("the answer is no HTTP with JSON in it"), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
         ("/servers/1", down_server("503 it waits for server 3"), Wrong, "server 2 does not answer", "it waits for server 3", "log"),
@@ -193,6 +195,7 @@ fn a_replacement_is_advised_only_with_a_majority() {
                 .ends_with("tenure member replace 2")
         );
         reports["servers"][2]["status"].take();
+        reports["config"] = json!({});
         let advice = &problems(&reports)[0].act;
         assert!(advice.ends_with("until a majority runs"), "{advice}");
     }
@@ -257,6 +260,9 @@ fn a_server_that_is_cut_off_is_distinguished_from_a_cluster_without_a_leader() {
 fn it_is_said_how_many_may_still_fail() {
     let without = |count: usize| {
         let mut reports = healthy_reports();
+        if count > 1 {
+            reports["config"] = json!({}); // no majority confirms it
+        }
         for index in 0..count {
             reports["servers"][index] = down_server("gone");
             reports["servers"][index]["id"] = json!(index + 1);
