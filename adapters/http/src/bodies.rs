@@ -1,7 +1,7 @@
 //! The bodies of answers that the command line reads, from servers of any version.
 
 pub use crate::handlers::cluster::{ClusterBody, NodeBody};
-pub use crate::handlers::config::{ConfigBody, MemberBody, NextBody, ZoneBody};
+pub use crate::handlers::config::{ConfigBody, MemberBody, NextBody, ZoneBody, ZoneSettingsBody};
 pub use crate::handlers::lock_bodies::{HolderBody, LockBody, LocksBody};
 pub use crate::handlers::server_status::{ServerBody, StatusBody};
 pub use crate::handlers::users::{MeBody, UserBody, UsersBody};

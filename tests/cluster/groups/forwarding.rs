@@ -80,6 +80,19 @@ fn a_release_needs_only_its_token_also_through_another_group() {
 }
 
 #[test]
+fn a_zone_of_another_group_is_shown_without_its_usage() {
+    let groups = Groups::start(&[], 1);
+    groups.send(PERTH, "POST /v1/zones/shop/locks/a?ttl=1h", &[]);
+    let shop = groups.send(PERTH, "GET /v1/zones/shop", &[]).json();
+    assert_eq!(shop["name"], "shop");
+    assert_eq!(shop.get("used"), None);
+    let list = groups.send(PERTH, "GET /v1/zones", &[]).json();
+    assert_eq!(list["zones"][1], shop);
+    let config = groups.send(PERTH, "GET /v1/config", &[]).json();
+    assert_eq!(config["zones"][1]["used"]["locks"], 1);
+}
+
+#[test]
 fn a_user_who_may_not_read_the_configuration_learns_nothing_of_home() {
     let mut groups = Groups::start(&[], 1);
     let key = groups

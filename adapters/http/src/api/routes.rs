@@ -8,7 +8,9 @@ use crate::api::operation::{ApiOperation, operations, schema_for};
 use crate::client::BINARY;
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
-use crate::handlers::config::{self, ConfigBody, HistoryBody, MembersBody, ZoneBody, ZonesBody};
+use crate::handlers::config::{
+    self, ConfigBody, HistoryBody, ListedZoneBody, MembersBody, ZonesBody,
+};
 use crate::handlers::events::history::closures::{self, ClosuresBody};
 use crate::handlers::events::history::config_events::list_config_events;
 use crate::handlers::events::history::deletion::{self, DeletionBody};
@@ -387,8 +389,8 @@ operations! {
         "List past changes of the configuration", "Lists the changes in this server's history, the oldest first. With several groups, they are the changes of this server's group.",
         in_example: &["from"];
     GET "/v1/zones" listZones, config::list_zones => Json(schema_for::<ZonesBody>),
-        "List the zones", "Returns all zones with their quotas. The group `home` answers, so `used` is 0 for the zones of other groups.";
-    GET "/v1/zones/{zone}" showZone, config::show_zone => Json(schema_for::<ZoneBody>),
+        "List the zones", "Returns all zones with their quotas. The group `home` answers, also with `stale`.";
+    GET "/v1/zones/{zone}" showZone, config::show_zone => Json(schema_for::<ListedZoneBody>),
         "Show a zone", "Returns one entry of the list of zones. Send the `ETag` as `If-Match` to make a change conditional.",
         error_codes: &[codes::UNKNOWN_ZONE];
     PUT "/v1/zones/{zone}" putZone, zone_settings::put => Json(schema_for::<MarkBody>),

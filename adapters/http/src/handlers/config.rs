@@ -19,8 +19,8 @@ use tenure_core::base::ids::{Slot, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::base::value_parsers::{Address, ParsedDuration};
 use tenure_core::config::{
-    Access, AppliedChange, Change, Enforcement, Invite, Member, PlannedRole, Quota, Retention,
-    Role, SharedConfig, Zone,
+    Access, AppliedChange, Change, Enforcement, HOME_NAME, Invite, Member, PlannedRole, Quota,
+    Retention, Role, SharedConfig, Zone,
 };
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
@@ -75,11 +75,26 @@ documents! {
 
     /// The zones of all groups.
     struct ZonesBody<'a> {
-        zones: Vec<ZoneBody<'a>>,
+        zones: Vec<ListedZoneBody<'a>>,
+    }
+
+    /// A zone, as the group `home` knows it.
+    struct ListedZoneBody<'a> of(zone: &'a ZoneBody<'a>) {
+        #[serde(flatten)]
+        settings: &'a ZoneSettingsBody<'a> = &zone.settings,
+        /// Absent for a zone of another group, whose servers report it in `/v1/config`.
+        used?: Option<&'a UsedBody> = Some(&zone.used)
+            .filter(|_| zone.settings.group.as_ref().is_none_or(|group| group == HOME_NAME)),
     }
 
     /// A zone with its limits.
     pub struct ZoneBody<'a> of(shared: &SharedConfig, id: ZoneId, zone: &'a Zone, used: &ZoneUsage) {
+        #[serde(flatten)]
+        settings: ZoneSettingsBody<'a> = ZoneSettingsBody::of(shared, id, zone),
+        used: UsedBody = UsedBody::of(used),
+    }
+
+    pub struct ZoneSettingsBody<'a> of(shared: &SharedConfig, id: ZoneId, zone: &'a Zone) {
         id: u32 = id.get(),
         name: Cow<'a, str> = Cow::from(&*zone.name),
         /// The group that serves it, if there are several. Only that one counts what is `used`.
@@ -90,7 +105,6 @@ documents! {
         state?: Option<Cow<'static, str>> =
             (shared.access(id) != Access::Open).then(|| shared.access(id).name().into()),
         rate?: Option<NonZeroU32> = shared.zone_rate_limit(id),
-        used: UsedBody = UsedBody::of(used),
     }
 
     /// How much of its quota a zone uses. A lock counts once for each of its holders and waiters.
@@ -338,7 +352,8 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResul
 }
 
 pub(crate) async fn list_zones(context: Context, fields: Box<Inspect>) -> HandlerResult {
-    show_part(&context, &fields, |ConfigBody { zones, .. }, slot| {
+    show_part(&context, &fields, |config, slot| {
+        let zones = config.zones.iter().map(ListedZoneBody::of).collect();
         Ok(json_ok_at_slot(slot, &ZonesBody { zones }))
     })
     .await
@@ -347,9 +362,9 @@ pub(crate) async fn list_zones(context: Context, fields: Box<Inspect>) -> Handle
 pub(crate) async fn show_zone(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let name = context.path_name()?;
     show_part(&context, &fields, |config, slot| {
-        let zone = config.zones.iter().find(|zone| zone.name == name);
+        let zone = config.zones.iter().find(|zone| zone.settings.name == name);
         let zone = zone.ok_or_else(|| Problem::unknown_zone(&name))?;
-        Ok(json_ok_at_slot(slot, zone))
+        Ok(json_ok_at_slot(slot, &ListedZoneBody::of(zone)))
     })
     .await
 }

@@ -2,7 +2,7 @@
 
 use super::{Check, ClusterFindings, Severity, alerts};
 use crate::output::duration::format_optional_duration;
-use tenure_server::bodies::ZoneBody;
+use tenure_server::bodies::{ZoneBody, ZoneSettingsBody};
 
 /// How much of a quota may be used without a warning, in percent.
 const QUOTA_PERCENT: u64 = 90;
@@ -11,15 +11,15 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let zones = &found.config.zones;
     let freeze_ms = found.config.freeze_ms;
     let mut checks = Vec::from_iter(freeze_ms.map(check_restore_freeze));
-    for zone in zones {
-        checks.extend(check_closed_zone(zone).filter(|_| freeze_ms.is_none()));
-        let ZoneBody { used, quota, .. } = zone;
+    for ZoneBody { settings, used } in zones {
+        checks.extend(check_closed_zone(settings).filter(|_| freeze_ms.is_none()));
+        let quota = &settings.quota;
         for (kind, used, max) in [
             ("locks", used.locks, quota.locks),
             ("tickets", used.tickets, quota.tickets),
             ("sessions", used.sessions, quota.sessions),
         ] {
-            checks.extend(check_quota(&zone.name, kind, used, max));
+            checks.extend(check_quota(&settings.name, kind, used, max));
         }
     }
     if checks.is_empty() && !zones.is_empty() {
@@ -36,8 +36,9 @@ fn check_restore_freeze(left_ms: u64) -> Check {
         .with_fix("wait; or, if all their holders have stopped: tenure config set freeze=off")
 }
 
-fn check_closed_zone(zone: &ZoneBody) -> Option<Check> {
-    let (name, state) = (&zone.name, zone.state.as_deref()?);
+fn check_closed_zone(zone: &ZoneSettingsBody) -> Option<Check> {
+    let name = &zone.name;
+    let state = zone.state.as_deref()?;
     let cause = match state {
         "draining" => {
             "an operator closed it: waiting clients are still served, new claims are refused"
