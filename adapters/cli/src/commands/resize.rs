@@ -15,7 +15,7 @@ pub(crate) struct ResizeArgs {
     /// Name of a semaphore (`tenure acquire --permits 2/5`).
     #[arg(value_name = "NAME", value_parser = parse_lock_name)]
     name: Key,
-    /// New number of permits. Holders keep theirs; new claims wait until they fit.
+    /// New number of permits. Holders keep theirs; new claims must name this number.
     #[arg(value_name = "CAPACITY", value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)))]
     capacity: u32,
     #[command(flatten)]

@@ -35,7 +35,7 @@ rows! {
     "Locks in a claim": CLAIM_KEYS_MAX, KEY_BYTES_MAX;
     "A semaphore's capacity, or a limit's maximum": PERMITS_MAX;
     "Priority": PRIORITY_MAX;
-    "Labels, taints or tolerated taints": TAGS_BYTES_MAX;
+    "Labels, taints or tolerated taints": KEY_PAIRS_MAX, TAGS_BYTES_MAX;
     "Re-entries of a lock": ENTRIES_MAX;
     "Unconfirmed responses of a session": SESSION_WINDOW;
     "Revoked or forced grants of a session": TAKEN_MAX;
