@@ -51,6 +51,26 @@ fn a_user_gets_several_permissions_and_sees_them() {
 }
 
 #[test]
+fn a_zone_that_cannot_restrict_a_permission_causes_a_warning() {
+    let service = Service::start();
+    service.run_ok(&["zone", "shop", "locks=7"]);
+    for (line, warns) in [
+        ("add,a,--admin,--zone=shop", true),
+        ("add,b,--allow=lock a,--allow=backup,--zone=shop", true),
+        ("allow,b,admin,--zone=shop", true),
+        ("allow,b,lock c,--zone=shop", false),
+        ("add,c,--admin,--zone=*", false),
+        ("add,d,--admin", false),
+    ] {
+        let arguments = Vec::from_iter(["user"].into_iter().chain(line.split(',')));
+        let output = service.run(&arguments);
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{line}: {stderr}");
+        assert_eq!(stderr.contains("all zones"), warns, "{line}: {stderr}");
+    }
+}
+
+#[test]
 fn the_session_of_a_lock_has_the_name_of_its_holder() {
     let service = Service::start();
     let lock = ["lock", "a", "--grace", "9s", "--holder", "nightly", "--"];

@@ -136,6 +136,9 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
                 .then_some("admin")
                 .into_iter()
                 .chain(allow.iter().map(String::as_str));
+            for right in allow.clone() {
+                warn_if_zone_is_ignored(right, service);
+            }
             let mut form = vec![("user", name.as_str())];
             form.extend(
                 allow
@@ -165,6 +168,7 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             rate,
         } => {
             let limits = [("max_locks", max_locks), ("rate", rate)];
+            warn_if_zone_is_ignored(&given.right, &given.service);
             change_right(given, "allow", &limits).await?;
             warn_if_unknown_user(given).await;
             Ok(())
@@ -180,6 +184,21 @@ fn user_url_path(name: &str) -> String {
 /// Some rights apply to all zones.
 pub(crate) fn is_right_in_zone(right: &str) -> bool {
     !Verb::named(right).is_some_and(Verb::is_cluster_wide)
+}
+
+/// An operator who names a zone may expect it to restrict the permission. This is no error, because
+/// released versions accept it.
+fn warn_if_zone_is_ignored(right: &str, service: &ServiceArgs) {
+    if let Some(zone) = service.given_zone()
+        && zone != "*"
+        && !is_right_in_zone(right)
+    {
+        eprintln!(
+            "tenure: warning: the permission {} applies to all zones, not only to {}. For one zone, give 'read *', 'lock *' or 'force *' instead",
+            terminal_safe_text(right),
+            terminal_safe_text(zone)
+        );
+    }
 }
 
 /// The zone of these rights. Empty if they need none.
