@@ -103,6 +103,18 @@ fn the_command_in_a_refusal_allows_the_request() {
 }
 
 #[test]
+fn a_server_without_a_majority_is_not_reported_as_hanging() {
+    let mut cluster = Cluster::start(3);
+    let key = cluster.api_key(&["user", "add", "ci", "--allow", "lock *"]);
+    assert_done(&cluster.run_as(&key, &["acquire", "a"]));
+    cluster.servers.truncate(1);
+    wait_until("the last server stops serving", || {
+        let refused = cluster.run_as(&key, &["acquire", "b", "--patience", "1s"]);
+        output_text(&refused).contains("cut off from a majority")
+    });
+}
+
+#[test]
 fn a_drained_server_does_not_tell_which_zones_exist() {
     let cluster = Cluster::start(3);
     let key = cluster.api_key(&["user", "add", "ci", "--allow", "lock deploy/*"]);

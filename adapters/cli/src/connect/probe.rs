@@ -147,9 +147,14 @@ async fn probe_port(endpoint: String, address: &str) -> EndpointAnswer {
             }
             Greeting::Hello(named) => {
                 cluster = Some(named);
-                discover_servers(address).await
+                let if_silent =
+                    "runs, but does not serve: it may be cut off from a majority of the servers";
+                discover_servers(address, if_silent).await
             }
-            Greeting::Unknown => discover_servers(address).await,
+            Greeting::Unknown => {
+                let if_silent = "accepts connections but does not answer: its process hangs, or it is not a Tenure server";
+                discover_servers(address, if_silent).await
+            }
         },
     };
     EndpointAnswer {
@@ -225,14 +230,13 @@ async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<Cluster
     }
 }
 
-async fn discover_servers(endpoint: &str) -> Result<Servers, String> {
+async fn discover_servers(endpoint: &str, if_silent: &str) -> Result<Servers, String> {
     let options = credentials::apply_to_options(Options::new([endpoint]).patience(TIMEOUT));
     // The zone of the settings may not exist yet.
     let client = Client::connect(options.zone("")).map_err(|error| error.to_string())?;
     let servers = client.servers().await;
     servers.map_err(|error| match error.is_no_service() {
-        true => "accepts connections but does not answer: its process hangs, or it is not a Tenure server"
-            .to_owned(),
+        true => if_silent.to_owned(),
         false => error.to_string(),
     })
 }
