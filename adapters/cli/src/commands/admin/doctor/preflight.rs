@@ -38,12 +38,17 @@ pub(super) async fn run_checks(file: &Path) -> Vec<Check> {
     checks.extend(check_open_file_limit(open_file_limit::raise()));
     // After the first start the data directory says to which cluster the server belongs.
     if let ClusterSource::Join(join) = &settings.origin
-        && !settings.data.exists()
+        && is_first_start(&settings.data)
     {
         checks.extend(check_invitation(join.proof.as_ref()));
         checks.push(check_members_reachable(&join.addresses).await);
     }
     checks
+}
+
+/// The directory may exist before that, for example as a mounted volume.
+fn is_first_start(data: &Path) -> bool {
+    !data.join("superblock").exists()
 }
 
 fn invalid_file_error(file: &Path, cause: String) -> Check {
@@ -80,7 +85,7 @@ fn init_server_credentials(file: &Path, settings: &Settings) {
 fn check_token_key(at: &TokenKeyLocation, data: &Path) -> Check {
     let group = "token key";
     let path = match at {
-        TokenKeyLocation::Own(path) if !path.exists() && !data.join("superblock").exists() => {
+        TokenKeyLocation::Own(path) if !path.exists() && is_first_start(data) => {
             let summary = format!("{} is created at the first start", path.display());
             return Check::good(group, summary);
         }

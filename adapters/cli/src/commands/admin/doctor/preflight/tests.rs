@@ -82,6 +82,17 @@ fn the_files_of_a_joining_server_are_checked_before_its_start() {
 }
 
 #[test]
+fn a_join_is_checked_also_if_the_empty_data_directory_exists() {
+    let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
+    let folder = folder(silent.local_addr().expect("it listens"));
+    fs::create_dir(folder.path().join("data")).expect("there is room");
+    let problems =
+        block_on(async move { problems_in(folder.path()).await }).expect("there is a runtime");
+    let expected = "no member of the cluster to join answers".to_owned();
+    assert!(problems.contains(&expected), "{problems:?}");
+}
+
+#[test]
 fn what_to_do_depends_on_why_the_server_cannot_listen() {
     let way_out = |kind: ErrorKind| listen_error_advice(&kind.into());
     assert!(way_out(ErrorKind::AddrInUse).contains("ss -ltnp"));
