@@ -274,7 +274,7 @@ def test_hosts_run_the_cron_job_once_with_client_toml_instead_of_variables() -> 
     by_manual, by_example = cron_hosts()
     by_manual.execute(as_root("sudo install -d"))
     by_manual.execute(as_root(r"echo .*locks\.example"))
-    by_manual.execute(f"echo '{in_manual(r'`(api_key = .*)`')}' >>/etc/tenure/client.toml")
+    by_manual.execute(f"echo '{in_manual(r'`(api_key = .*?)`')}' >>/etc/tenure/client.toml")
     # With all settings switched on. An unknown one would get a warning.
     by_example.execute(r"sed 's/^#\(\w\)/\1/' /usr/share/doc/tenure-client/examples/client.toml >/etc/tenure/client.toml")
     for host in (by_manual, by_example):
