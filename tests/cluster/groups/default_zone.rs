@@ -51,6 +51,18 @@ impl Load<'_> {
         client
     }
 
+    /// Waits until this many claims wait with a connection to `server`. After a move, a claim is
+    /// overtaken until its client has reconnected, although the lock still lists it as waiting.
+    fn wait_for_connected_waiters(&self, server: usize, count: usize) {
+        let bearer = format!("Bearer {}", self.api_key);
+        let expected = format!("tenure_queue_length{{queue=\"line\"}} {count}");
+        wait_until("the waiters have reconnected", || {
+            let headers = [("Authorization", bearer.as_str())];
+            let metrics = self.groups.send(server, "GET /metrics", &headers);
+            metrics.body.lines().any(|line| line == expected)
+        });
+    }
+
     fn wait_for_progress(&self) {
         let goal = self.pushed.load(Relaxed) + 6;
         wait_until("clients go on", || self.pushed.load(Relaxed) >= goal);
@@ -85,6 +97,8 @@ fn default_moves_twice_and_loses_no_lock_position_or_item() {
             }
             load.wait_for_progress();
         });
+        let oslo = groups.servers.len() - 1;
+        load.wait_for_connected_waiters(oslo, 3);
         std::fs::write(groups.folder.path().join("stop"), "").expect("there is room");
         for mut client in line {
             assert!(
