@@ -15,8 +15,6 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - run: rustup toolchain install 1.95 --profile minimal --no-self-update && rustup default 1.95
-      # Some tests mount small disks in a user namespace, which Ubuntu forbids by default.
-      - run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
       - run: cargo test --workspace --locked --no-fail-fast
 
   macos:

@@ -63,7 +63,7 @@ pub fn in_network_namespace_within(name: &str, timeout: Duration, body: impl FnO
     command
         .args(own)
         .arg(test)
-        .args(["--exact", name, "--nocapture"]);
+        .args(["--include-ignored", "--exact", name, "--nocapture"]);
     let mut again = Process::start(command.env(INSIDE, "yes"));
     let passed = again.wait_for_exit(timeout).success();
     let output = again.output();

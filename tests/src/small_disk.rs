@@ -36,7 +36,7 @@ pub fn with_small_disks(name: &str, body: impl FnOnce()) {
     let ran = Command::new(unshare[0])
         .args(&unshare[1..])
         .arg(test)
-        .args(["--exact", name, "--nocapture"])
+        .args(["--include-ignored", "--exact", name, "--nocapture"])
         .env(INSIDE, "yes")
         .output();
     let ran = ran.expect("`unshare` is installed");

@@ -12,6 +12,7 @@ mod metrics_page;
 mod module_graph;
 mod safe_advice;
 mod settings;
+mod shared_features;
 mod shared_lints;
 mod sizes;
 #[path = "../src/skip.rs"]
@@ -19,4 +20,5 @@ mod sizes;
 mod skip;
 mod skips;
 mod source;
+mod test_requirements;
 mod unsafety;

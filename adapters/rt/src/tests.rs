@@ -69,6 +69,7 @@ const DAY: Duration = Duration::from_secs(86_400);
 /// suspended. In a time namespace the clock that counts suspends may be ahead of the one that does
 /// not (`time_namespaces(7)`).
 #[test]
+#[ignore = "needs time namespaces"]
 fn the_clock_counts_what_the_machine_slept() {
     if let Some(before) = std::env::var_os(SLEPT) {
         let before = before.to_str().and_then(|text| text.parse().ok());
@@ -101,7 +102,7 @@ fn the_clock_counts_what_the_machine_slept() {
     let name = "tests::the_clock_counts_what_the_machine_slept";
     let mut again = unshare(test.as_os_str());
     again
-        .args(["--exact", name])
+        .args(["--include-ignored", "--exact", name])
         .env(SLEPT, clock::now().as_nanos().to_string());
     let output = again.output().expect("it runs");
     let stdout = String::from_utf8_lossy(&output.stdout);

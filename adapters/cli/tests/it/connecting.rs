@@ -18,6 +18,7 @@ fn start(folder: &Path, line: &str) -> RunningProcess {
 }
 
 #[test]
+#[ignore = "needs network namespaces"]
 fn the_default_address_gets_one_warning_unless_its_server_is_for_development() {
     let name =
         "connecting::the_default_address_gets_one_warning_unless_its_server_is_for_development";

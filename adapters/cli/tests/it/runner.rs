@@ -118,6 +118,9 @@ pub(crate) fn signal_group(name: &str, group: u32) {
 
 /// Sends a signal to processes, and to groups, whose numbers are negative.
 pub(crate) fn kill(name: &str, to: &[&str]) {
-    let sent = Command::new("kill").args([name, "--"]).args(to).status();
-    assert!(sent.expect("kill is there").success(), "{to:?} are there");
+    let sent = Command::new("bash")
+        .args(["-c", r#"kill "$@""#, "bash", name, "--"])
+        .args(to)
+        .status();
+    assert!(sent.expect("bash is there").success(), "{to:?} are there");
 }

@@ -146,12 +146,16 @@ fn an_operator_takes_the_zone_of_the_file_only_for_commands_that_need_one() {
     );
 }
 
-/// In a user namespace of its own, root cannot enter a closed folder either.
 #[test]
 fn a_closed_home_gets_a_warning_and_a_closed_folder_in_it_is_an_error() {
     let server = SecureServer::start();
     let here = server.folder.path();
-    let list = format!("HOME=$PWD/home unshare --user tenure ls {ROOT}");
+    // Without these capabilities, root cannot enter a closed folder either.
+    let launcher = match rustix::process::geteuid().is_root() {
+        true => "setpriv --inh-caps=-all --bounding-set=-dac_override,-dac_read_search",
+        false => "",
+    };
+    let list = format!("HOME=$PWD/home {launcher} tenure ls {ROOT}");
     succeeds(here, "mkdir -p home/.config");
     for (folder, code) in [("home", 0), ("home/.config", 78)] {
         succeeds(here, &format!("chmod 0 {folder}"));

@@ -39,7 +39,7 @@ fn rerun_in_namespace(name: &str, error: rustix::io::Errno) {
     let ran = Command::new("unshare")
         .args(["--user", "--map-root-user", "--mount"])
         .arg(std::env::current_exe().unwrap())
-        .args(["--exact", name, "--nocapture"])
+        .args(["--include-ignored", "--exact", name, "--nocapture"])
         .env(INSIDE, "yes")
         .output()
         .unwrap();
@@ -145,6 +145,7 @@ fn snapshot(keeper: &mut SnapshotFiles, slot: u64, chunks: u32) -> SnapshotOutco
 }
 
 #[test]
+#[ignore = "needs root or mount namespaces"]
 fn a_full_disk_is_said_before_anything_is_appended() {
     let name = "full::a_full_disk_is_said_before_anything_is_appended";
     on_small_disk(name, 1 << 20, |small| {
@@ -174,6 +175,7 @@ fn a_full_disk_is_said_before_anything_is_appended() {
 /// so there is room for a whole segment of work. Once there is room, the disk takes new work
 /// without a restart.
 #[test]
+#[ignore = "needs root or mount namespaces"]
 fn a_whole_segment_is_left_when_the_disk_is_low() {
     let name = "full::a_whole_segment_is_left_when_the_disk_is_low";
     on_small_disk(name, 2 << 20, |small| {
@@ -216,6 +218,7 @@ fn a_whole_segment_is_left_when_the_disk_is_low() {
 
 /// Free space that is too small for a segment is left to snapshots at all times.
 #[test]
+#[ignore = "needs root or mount namespaces"]
 fn a_low_disk_is_not_filled_with_zeros_in_vain() {
     let name = "full::a_low_disk_is_not_filled_with_zeros_in_vain";
     on_small_disk(name, 2 << 20, |small| {
@@ -235,6 +238,7 @@ fn a_low_disk_is_not_filled_with_zeros_in_vain() {
 
 /// A snapshot without room is given up, and the log continues.
 #[test]
+#[ignore = "needs root or mount namespaces"]
 fn a_snapshot_without_room_is_given_up_and_nothing_else() {
     let name = "full::a_snapshot_without_room_is_given_up_and_nothing_else";
     on_small_disk(name, 2 << 20, |small| {
@@ -256,6 +260,7 @@ fn a_snapshot_without_room_is_given_up_and_nothing_else() {
 /// Two snapshots that are kept and one that is being written need room for three. With room for
 /// two, the first attempt removes the older one, and the next attempt has room.
 #[test]
+#[ignore = "needs root or mount namespaces"]
 fn a_snapshot_without_room_takes_that_of_the_oldest_one() {
     let name = "full::a_snapshot_without_room_takes_that_of_the_oldest_one";
     on_small_disk(name, 4 << 20, |small| {

@@ -21,8 +21,9 @@ fn next_message(chat: &Receiver) -> String {
 }
 
 #[test]
+#[ignore = "needs curl and jq"]
 fn a_chat_channel_hears_of_bookings_that_end_and_of_nothing_else() {
-    if !can_run_program("jq") {
+    if !can_run_program("curl") || !can_run_program("jq") {
         return;
     }
     let [setup, variables, post, remind, watch] = blocks("chat-notifications.md");

@@ -156,7 +156,11 @@ fn check_incident(site: &Site, job: &str) {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn the_steps_for_github_actions_deploy_one_at_a_time() {
+    if !binary::can_run_program("curl") {
+        return;
+    }
     let [setup, install, one_step, several_steps, look] = blocks("github-actions.md");
     let site = site_with_scripts(&setup);
     site.install(

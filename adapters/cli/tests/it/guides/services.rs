@@ -7,6 +7,7 @@ use rustix::process::Signal;
 use std::io::{self, BufReader, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::sync::mpsc::channel;
+use tenure_tests::binary::can_run_program;
 use tenure_tests::members::{PATIENCE, wait_until};
 
 #[test]
@@ -125,7 +126,11 @@ fn the_units_hand_their_work_to_another_machine_when_they_stop() {
 }
 
 #[test]
+#[ignore = "needs curl"]
 fn a_claim_that_a_proxy_ends_keeps_its_position() {
+    if !can_run_program("curl") {
+        return;
+    }
     let [setup, claim, look] = blocks("nginx.md");
     let site = Site::new(&setup);
     let proxy = TcpListener::bind("127.0.0.1:0").expect("a port is free");

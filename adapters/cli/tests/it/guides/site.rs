@@ -5,7 +5,8 @@ use crate::process_tree::wait_until_signals_are_handled;
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde_json::Value;
 use std::fmt::Write as _;
-use std::net::SocketAddr;
+use std::io::{self, Write as _};
+use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
@@ -201,14 +202,17 @@ impl Site {
     /// Sends the HTTP request of a block as the first user. Returns the answer with its head.
     pub(super) fn send(&self, request: &str) -> String {
         let mut lines = request.lines();
-        let first = lines.next().and_then(|line| line.split_once(' '));
-        let (method, path) = first.expect("it has a method and a path");
+        let first = lines.next().expect("it has a method and a path");
         let server = self.members.http(1);
-        let mut curl = format!("curl -sSi -X {method} 'http://{server}{path}'");
+        let mut head = format!("{first} HTTP/1.1\r\nHost: {server}\r\nConnection: close\r\n");
         for header in lines {
-            write!(curl, " -H '{header}'").expect("it is a string");
+            write!(head, "{header}\r\n").expect("it is a string");
         }
-        self.run(&curl)
+        let head = self.with_own_cluster(&head, &self.keys[0], self.members.client(1));
+        let mut stream = TcpStream::connect(server).expect("the server listens");
+        stream.set_read_timeout(Some(PATIENCE)).expect("it is open");
+        write!(stream, "{head}\r\n").expect("the server reads");
+        io::read_to_string(stream).expect("the server answers")
     }
 
     /// The lines that the programs have noted.
@@ -273,7 +277,7 @@ impl Site {
     }
 }
 
-/// The JSON in the output of curl.
+/// The JSON in an HTTP answer.
 pub(super) fn json_body(output: &str) -> Value {
     let body = output.lines().find(|line| line.starts_with('{'));
     serde_json::from_str(body.expect(output)).expect("it is JSON")
