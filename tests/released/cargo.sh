@@ -18,5 +18,5 @@ build_in() ( # folder with the source, targets...
     sed -n 's/^name = "\(tenure-.*\)"/package.\1.opt-level = 0/p' Cargo.lock
   } >>Cargo.toml
   # With the whole workspace and a test, the libraries get the features that they have in that copy.
-  CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 cargo build --locked --profile ci --workspace --all-features --test tidy "${@:2}"
+  CARGO_TARGET_DIR=target CARGO_INCREMENTAL=0 cargo build --locked --profile ci --workspace --test tidy "${@:2}"
 )
