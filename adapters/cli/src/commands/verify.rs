@@ -144,9 +144,8 @@ async fn request_http_verdict(verify: &VerifyArgs, addresses: &[String]) -> Resu
     let name = verify.name.to_string();
     let escaped = percent_encode(&name);
     let locks = http::zone_path(service, "locks").await;
-    let refusal = format!("({})", codes::UNKNOWN_FIELD.name);
     match post(&format!("{locks}/-:verify?name={escaped}")).await {
-        Err(exit) if exit.message.ends_with(&refusal) => {}
+        Err(exit) if exit.is(codes::UNKNOWN_FIELD) => {}
         verdict => return verdict,
     }
     let verdict = post(&format!("{locks}/{escaped}:verify")).await?;

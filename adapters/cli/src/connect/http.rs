@@ -436,10 +436,14 @@ fn problem_to_exit(status: u16, problem: &Value) -> Exit {
     if code == codes::UNKNOWN_ZONE.name {
         message += &format!(": {}", suggested_commands::unknown_zone_advice());
     }
-    match status {
-        400 | 404 => Exit::usage(message),
-        401 | 403 => Exit::new(Code::NotPermitted, message),
-        _ => Exit::refused(message),
+    let exit_code = match status {
+        400 | 404 => Code::Usage,
+        401 | 403 => Code::NotPermitted,
+        _ => Code::Refused,
+    };
+    Exit {
+        refusal: codes::ALL.iter().find(|it| it.name == code).copied(),
+        ..Exit::new(exit_code, message)
     }
 }
 

@@ -83,6 +83,7 @@ fn refusal_error(error: &Error) -> Exit {
         code,
         message,
         has_reason: error.rejection().is_some(),
+        refusal: error.rejection().and_then(|it| codes::by_number(it.code)),
     }
 }
 

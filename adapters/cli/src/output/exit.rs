@@ -1,6 +1,7 @@
 //! The exit codes and messages of the program, which are part of its interface.
 
 use std::{fmt, io};
+use tenure_client::codes;
 
 /// Why a command failed: a message for people, and a code for scripts.
 #[derive(Debug, thiserror::Error)]
@@ -11,6 +12,8 @@ pub(crate) struct Exit {
     /// Whether the message contains the reason that a server gave. Then the servers need not be
     /// asked why there is no service.
     pub(crate) has_reason: bool,
+    /// The code with which a server has refused the request.
+    pub(crate) refusal: Option<codes::Code>,
 }
 
 /// The exit codes. The status of a command that runs under a lock is passed through.
@@ -52,6 +55,7 @@ impl Exit {
             code,
             message: message.to_string(),
             has_reason: false,
+            refusal: None,
         }
     }
 
@@ -81,6 +85,11 @@ impl Exit {
         subject: impl fmt::Display,
     ) -> impl Fn(E) -> Self {
         move |error| Self::new(code, format!("{subject}: {error}"))
+    }
+
+    /// Whether a server has refused the request with this code.
+    pub(crate) fn is(&self, code: codes::Code) -> bool {
+        self.refusal == Some(code)
     }
 
     /// Marks that the message contains the reason that a server gave.

@@ -49,7 +49,5 @@ fn is_refused_anyway(exit: &Exit) -> bool {
         codes::FORBIDDEN,
         codes::UNAUTHENTICATED,
     ];
-    codes
-        .iter()
-        .any(|code| exit.message.ends_with(&format!("({})", code.name)))
+    codes.iter().any(|code| exit.is(*code))
 }

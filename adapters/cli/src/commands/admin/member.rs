@@ -10,16 +10,17 @@ use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
-use crate::output::response_reader::{array_or_empty, str_or_empty};
+use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};
 use crate::output::table::TablePrinter;
 use join_command::{JoinCommand, tls_invitation};
 use serde_json::Value;
 use std::time::Duration;
+use tenure_client::codes;
 use tenure_core::base::limits::DISK_TIMEOUT;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::{Invitation, ParsedDuration};
-use tenure_core::config::ChangeConflict;
 use tenure_rt::clock;
+use tenure_server::bodies::{ConfigBody, NextBody};
 use tenure_server::client::fetch_text;
 
 pub(super) mod join_command;
@@ -154,15 +155,17 @@ async fn issue_invitations(
 async fn remove_member(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<Value, Exit> {
     let path = format!("/v1/members/{id}");
     let removed = send_config_change("DELETE", &path, Vec::new(), expect, service).await;
-    let too_few = ChangeConflict::MembersMin.to_string();
-    if !removed
-        .as_ref()
-        .is_err_and(|it| it.message.contains(&too_few))
-    {
+    if !removed.as_ref().is_err_and(|it| it.is(codes::CONFIG_UNFIT)) {
         return removed;
     }
-    let config = http::get(service, "/v1/config").await?;
-    let required = config["members_min"].as_u64().unwrap_or_default();
+    let config: ConfigBody<'_> = read_body(&http::get(service, "/v1/config").await?)?;
+    let required = config.members_min;
+    let others = config.members.iter().filter(|it| it.id != id);
+    let staying =
+        others.filter(|it| !matches!(it.next, Some(NextBody::Leave {} | NextBody::MakeRoomFor(_))));
+    if staying.count() >= required.into() {
+        return removed;
+    }
     Err(Exit::refused(format!(
         "server {id} can't be removed, because members_min requires {required} members. Run `tenure config set members_min={}`, \
          and repeat this command. Raise the setting again when a new server has joined",

@@ -17,6 +17,7 @@ use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_client::codes;
 use tenure_core::config::Verb;
 use tenure_server::console::shell_quote;
 
@@ -228,7 +229,8 @@ async fn change_right(
     }
     let changed = send_config_change("POST", &path, form, None, &of.service).await;
     let change = format_config_change(&changed.map_err(|mut exit| {
-        if !["", "default"].contains(&zone.as_str()) && exit.message.contains("no such rule") {
+        let is_missing = verb == "disallow" && exit.is(codes::CONFIG_UNFIT);
+        if is_missing && !["", "default"].contains(&zone.as_str()) {
             let zone = terminal_safe_text(&zone);
             exit.message +=
                 &format!("; it was sought in the zone {zone}: name another with --zone");

@@ -11,6 +11,7 @@ use crate::output::exit::{Code, Exit};
 use crate::output::print;
 use crate::output::response_reader::{array_or_empty, str_or_empty};
 use serde_json::Value;
+use tenure_client::codes;
 
 pub(super) async fn replace(id: u64, edit: &ConfigEditArgs) -> Result<(), Exit> {
     let form = split_settings(&edit.settings)?;
@@ -33,7 +34,7 @@ async fn replace_by_addresses<'a>(
     let Some(old) = find_member(members, id) else {
         // The cluster recognizes a request that it has carried out before.
         let added = add_member(&path, form, edit).await;
-        return added.map_err(|exit| match exit.message.ends_with("(not-found)") {
+        return added.map_err(|exit| match exit.is(codes::NOT_FOUND) {
             true => Exit::new(
                 Code::Usage,
                 no_such_server_message(id, "`tenure member add`"),

@@ -148,11 +148,23 @@ impl<'a> Pages<'a> {
         Ok(page)
     }
 
+    /// A pool without locks is `not-found` too, but only as long as the request has its labels.
+    async fn is_unknown_request(&self, exit: &Exit) -> bool {
+        if !exit.is(codes::NOT_FOUND) || self.args.labels.is_none() {
+            return exit.is(codes::NOT_FOUND) || exit.is(codes::UNKNOWN_FIELD);
+        }
+        let route = self.path.split('?').next().unwrap_or_default();
+        let timeout = self.args.service.timeout();
+        let answer =
+            http::get_from_any(&self.addresses, timeout, &format!("{route}?limit=1")).await;
+        answer.is_err_and(|it| it.is(codes::NOT_FOUND))
+    }
+
     /// During an upgrade, only some servers know the request.
     async fn get_from_new_enough_server(&mut self, path: &str) -> Result<Value, Exit> {
         for _ in 0..self.addresses.len().max(1) {
             match http::get_from_any(&self.addresses, self.args.service.timeout(), path).await {
-                Err(exit) if is_unknown_request(&exit) => self.addresses.rotate_left(1),
+                Err(exit) if self.is_unknown_request(&exit).await => self.addresses.rotate_left(1),
                 answer => return answer,
             }
         }
@@ -297,10 +309,4 @@ fn is_reserved_row(row: &Value) -> bool {
     let is_reserved = |name: &str| name.starts_with('_') && name != "_path";
     let key = Key::from_text(str_or_empty(&row["lock"])).ok();
     key.is_none_or(|key| key.pairs().iter().any(|(name, _)| is_reserved(name)))
-}
-
-fn is_unknown_request(exit: &Exit) -> bool {
-    let has_code = |name: &str| exit.message.ends_with(&format!("({name})"));
-    let is_empty_pool = exit.message.contains("these labels");
-    has_code(codes::NOT_FOUND.name) && !is_empty_pool || has_code(codes::UNKNOWN_FIELD.name)
 }
