@@ -193,6 +193,7 @@ pub enum ClientCall {
 
 /// An event that the caller passes to the client.
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "an input is never stored")]
 pub enum Input {
     /// Time passed, and nothing else happened.
     Tick,

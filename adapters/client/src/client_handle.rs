@@ -9,6 +9,7 @@ use crate::error::Error;
 use crate::guard::was_already_released;
 use crate::lock_request::LockRequest;
 use crate::options::Options;
+use crate::released_types::{Grant, LockSet};
 use bytes::Bytes;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -18,10 +19,9 @@ use tenure_core::base::token::{Bound, PrivateKey, PublicKey, SessionText};
 use tenure_core::client::{CallId, ClientCall, Failed, HELD_GRANTS_MAX};
 use tenure_core::config::ConfigVersion;
 use tenure_core::node::input::{ClientRequest, Proof};
-use tenure_core::protocol::answer::{Answer, Grant};
+use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Force, Kill, Write};
 use tenure_core::protocol::key::{Key, KeyError};
-use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::millis;
@@ -216,7 +216,7 @@ impl Client {
         parts: LockSet,
         wait: Duration,
     ) -> Result<Option<(Grant, Proof)>, Error> {
-        let convert = proof.convert(parts, millis(wait));
+        let convert = proof.convert(parts.as_ref().clone(), millis(wait));
         let reply = self
             .call(ClientCall::Request(ClientRequest::Convert(convert)))
             .await?;
@@ -227,7 +227,7 @@ impl Client {
             (Answer::Granted(grant), Some(token)) => {
                 let mut proof = Proof::of(&grant, token);
                 proof.bound = self.token_binding_key();
-                Ok(Some((grant, proof)))
+                Ok(Some((Grant::from_core(grant), proof)))
             }
             (Answer::Converted { .. }, _) => Ok(None),
             _ => Err(Error::Confused),

@@ -3,6 +3,7 @@
 use crate::client_handle::Client;
 use crate::connection_task::{DriverMessage, GrantState};
 use crate::error::Error;
+use crate::released_types::{Grant, LockSet};
 use crate::watch::Watching;
 use bytes::Bytes;
 use std::future::{Future, pending, poll_fn};
@@ -12,10 +13,10 @@ use tenure_core::base::ids::{Fence, Slot, TicketId, Version};
 use tenure_core::base::time::HostTime;
 use tenure_core::client::{ClientCall, Failed, GrantEvent, Loss};
 use tenure_core::node::input::{ClientRequest, Proof, Token, Verify};
-use tenure_core::protocol::answer::{Answer, Grant};
+use tenure_core::protocol::answer::{self, Answer};
 use tenure_core::protocol::command::{Mode, Write};
 use tenure_core::protocol::key::{Key, KeyKind};
-use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::lock_set;
 use tenure_core::query::{Claim, EventId, ItemView, LockEvent, LockEventKind, Scope};
 use tenure_core::wire::client::ServerMessage;
 use tenure_rt::clock::{self, millis};
@@ -52,15 +53,16 @@ pub struct Guard {
 
 impl Guard {
     pub(crate) fn new(
-        (client, permit): (Client, OwnedSemaphorePermit),
-        grant: Grant,
+        client: Client,
+        permit: OwnedSemaphorePermit,
+        grant: answer::Grant,
         token: Token,
         slot: Slot,
         news: watch::Receiver<GrantState>,
     ) -> Self {
         Self {
             client,
-            grant,
+            grant: Grant::from_core(grant),
             token,
             slot,
             events: news,
@@ -225,7 +227,7 @@ impl Guard {
         self.grant.parts = with_first_mode(&had, had.first().mode.common(mode))?;
         let call = ClientCall::Convert {
             fence: self.grant.fence,
-            parts: LockSet::one(self.grant.key().clone(), mode),
+            parts: lock_set::LockSet::one(self.grant.key().clone(), mode),
             wait_ms: millis(wait),
         };
         let mut reply = match self.client.call(call).await {
@@ -248,7 +250,10 @@ impl Guard {
         };
         match (answer, token, reply.grant_events.pop()) {
             (Answer::Granted(grant), Some(token), Some(news)) => {
-                (self.grant, self.token, self.slot, self.events) = (grant, token, slot, news);
+                self.grant = Grant::from_core(grant);
+                self.token = token;
+                self.slot = slot;
+                self.events = news;
             }
             (Answer::Converted { .. }, _, _) => self.grant.parts = requested,
             _ => return Err(Error::Confused),
@@ -383,8 +388,8 @@ impl Client {
             return Err(Error::Confused);
         };
         let news = reply.grant_events.pop().ok_or(Error::Confused)?;
-        let of = (self.uncounted_clone(), permit);
-        Ok((Guard::new(of, grant, token, slot, news), item))
+        let guard = Guard::new(self.uncounted_clone(), permit, grant, token, slot, news);
+        Ok((guard, item))
     }
 }
 

@@ -35,6 +35,7 @@ mod lock_request;
 mod options;
 mod pools;
 mod queries;
+mod released_types;
 mod renewal;
 mod resume_session;
 pub mod settings;
@@ -50,6 +51,7 @@ pub use lock_request::LockRequest;
 pub use options::{Options, SessionOptions, api_key_in};
 pub use pools::EditedTags;
 pub use queries::{Seen, Servers};
+pub use released_types::{Acquire, ClientRequest, Explained, Grant, LockSet, WaitingView};
 pub use renewal::{Renewal, Renewed};
 pub use resume_session::Resumed;
 pub use take_item::{ItemGuard, TakeRequest};
@@ -68,20 +70,20 @@ pub use tenure_core::base::time::{ClusterTime, HostTime};
 pub use tenure_core::base::token::{PrivateKey, PublicKey, SessionText, TokenText};
 pub use tenure_core::client::{Failed, GrantEvent, Loss, Members};
 pub use tenure_core::config::ConfigVersion;
-pub use tenure_core::node::input::{ClientRequest, Proof, Token, Verify};
-pub use tenure_core::protocol::answer::{Blocker, Grant};
-pub use tenure_core::protocol::command::{Acquire, Cause, Force, Kill, Lifetime, Mode, Write};
+pub use tenure_core::node::input::{Proof, Token, Verify};
+pub use tenure_core::protocol::answer::Blocker;
+pub use tenure_core::protocol::command::{Cause, Force, Kill, Lifetime, Mode, Write};
 pub use tenure_core::protocol::key::{Key, Value};
-pub use tenure_core::protocol::lock_set::{LockSet, Part, PartsError};
+pub use tenure_core::protocol::lock_set::{Part, PartsError};
 pub use tenure_core::protocol::tag_edit::TagEdit;
 pub use tenure_core::protocol::tags::Tags;
 pub use tenure_core::query::{
     ChannelOrder, Claim, Claimant, DetailedEventPage, EventId, EventPage, EventQuery, Group,
     HolderView, ItemFailure, ItemState, ItemView, LimitQuery, LimitView, Listing, LockEvent,
     LockEventKind, LockView, MetadataView, Order, Page, Paging, PositionView, QueueView, RowPage,
-    Scope, Selector, SelectorError, TaintedPrefix, Verdict, WaiterView, WaitingView,
+    Scope, Selector, SelectorError, TaintedPrefix, Verdict, WaiterView,
 };
-pub use tenure_core::wire::client::{Explained, Rejection, ServerRow};
+pub use tenure_core::wire::client::{Rejection, ServerRow};
 pub use tenure_core::wire::codes;
 
 // The earlier names of enums. A deprecated `type` would not let programs import the variants.

@@ -5,6 +5,7 @@ use crate::error::Error;
 use crate::guard::Guard;
 use crate::handover::owner_name;
 use crate::queries::Seen;
+use crate::released_types::Explained;
 use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::limits::{TTL_MS_DEFAULT, TTL_MS_MAX};
@@ -15,7 +16,6 @@ use tenure_core::protocol::key::{Key, KeyError, KeyKind};
 use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{ItemView, Selector};
-use tenure_core::wire::client::Explained;
 use tenure_core::wire::codes;
 use tenure_rt::clock::{self, millis};
 
@@ -351,7 +351,7 @@ impl LockRequest {
         let value = self.value.clone().filter(|value| !value.is_empty());
         let mut acquire = self.into_acquire_request()?;
         if value.is_some() && acquire.may_have_value() {
-            acquire.parts = acquire.parts.with_value(value);
+            acquire.value = value;
         }
         let call = ClientCall::Acquire {
             acquire,
@@ -373,24 +373,24 @@ impl LockRequest {
         self.resolve_pool().await?;
         let client = self.client.clone();
         client
-            .explain(ClientRequest::Acquire(self.into_acquire_request()?))
+            .dry_run(ClientRequest::Acquire(self.into_acquire_request()?))
             .await
     }
 
     fn into_acquire_request(self) -> Result<Acquire, Error> {
+        let life = self.effective_lifetime()?;
+        let parts = self.lock_set()?;
         Ok(Acquire {
             any: self.is_for_any().then_some(0),
-            life: self.effective_lifetime()?,
-            parts: self
-                .lock_set()?
-                .with_owner(self.owner)
-                .with_count((self.count != 1).then_some(self.count)),
+            owner: self.owner,
+            count: (self.count != 1).then_some(self.count),
             wait_ms: millis(self.wait),
             holder: self.holder,
             reentrant: self.reentrant,
             delay_ms: self.delay_ms,
             priority: self.priority,
             tolerates: self.tolerates,
+            ..Acquire::of(parts, life)
         })
     }
 

@@ -90,7 +90,7 @@ impl Client {
     /// The lock would have too many (`codes::QUOTA`), a server is older than version 0.4, or no server
     /// answered.
     pub async fn edit_tags(&self, edit: TagEdit) -> Result<EditedTags, Error> {
-        match self.submit_change(ClientRequest::edit_tags(edit)).await? {
+        match self.submit_change(ClientRequest::EditTags { edit }).await? {
             Answer::TagsEdited { version, old, new } => Ok(EditedTags { version, old, new }),
             _ => Err(Error::Confused),
         }

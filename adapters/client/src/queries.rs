@@ -2,6 +2,7 @@
 
 use crate::client_handle::Client;
 use crate::error::Error;
+use crate::released_types::Explained;
 use crate::watch::Watching;
 use tenure_core::base::ids::{Fence, NodeId, Slot, TicketId};
 use tenure_core::base::limits::WATCH_MS_MAX;
@@ -13,7 +14,7 @@ use tenure_core::query::{
     DetailedEventPage, EventId, EventPage, EventQuery, Listing, LockView, Page, PositionView,
     Scope, Verdict,
 };
-use tenure_core::wire::client::{Explained, ServerMessage, ServerRow};
+use tenure_core::wire::client::{ServerMessage, ServerRow};
 
 /// An answer, and the position in the log at which it was true.
 #[derive(Clone, Debug)]
@@ -172,12 +173,22 @@ impl Client {
     /// # Errors
     ///
     /// No server answered, the proof is wrong, or the request changes nothing.
-    pub async fn explain(&self, request: ClientRequest) -> Result<Seen<Explained>, Error> {
+    pub async fn explain(&self, request: crate::ClientRequest) -> Result<Seen<Explained>, Error> {
+        self.dry_run(request.into_core()).await
+    }
+
+    pub(crate) async fn dry_run(&self, request: ClientRequest) -> Result<Seen<Explained>, Error> {
         let request = ClientRequest::Explain {
             ask: Box::new(request),
             is_stale: false,
         };
-        seen!(self, request, Explained)
+        let seen = seen!(self, request, Explained)?;
+        Ok(Seen {
+            value: Explained::from_core(seen.value),
+            slot: seen.slot,
+            stamp: seen.stamp,
+            is_stale: seen.is_stale,
+        })
     }
 
     /// The past events of locks, as far as the servers remember: which clients held, waited, or

@@ -5,11 +5,11 @@ use crate::connection_task::DriverMessage;
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::options::Options;
+use crate::released_types::WaitingView;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::token::SessionText;
 use tenure_core::client::ClientCall;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::query::WaitingView;
 use tenure_core::wire::client::ServerMessage;
 
 /// A resumed session.
@@ -62,12 +62,15 @@ impl Client {
             for ((grant, token), news) in proved.zip(reply.grant_events) {
                 after = grant.fence;
                 for _ in 0..grant.entered.max(1) {
-                    let of = (client.uncounted_clone(), client.take_guard_permit()?);
-                    let guard = Guard::new(of, grant.clone(), token, slot, news.clone());
+                    let handle = client.uncounted_clone();
+                    let permit = client.take_guard_permit()?;
+                    let guard =
+                        Guard::new(handle, permit, grant.clone(), token, slot, news.clone());
                     guards.push(guard.with_resumed_item(contents.item_of(grant)));
                 }
             }
-            waiting.extend(contents.waiting); // only the first page has them
+            // Only the first page has them.
+            waiting.extend(contents.waiting.into_iter().map(WaitingView::from_core));
             if !contents.more {
                 client.notify_driver(DriverMessage::Resumed);
                 return Ok(Resumed {

@@ -12,7 +12,7 @@ use crate::base::limits::{
     REASON_BYTES_MAX, VALUE_BYTES_MAX,
 };
 use crate::base::time::HostTime;
-use crate::node::input::{Admin, ClientRequest, Convert, Proof, Query, RequestTiming};
+use crate::node::input::{ClientRequest, Convert, Proof, Query, RequestTiming};
 use crate::protocol::command::{self, Acquire, Force, Kill, check_owner_name};
 use crate::protocol::lock_set::LockSet;
 use crate::wire::client::Rejection;
@@ -137,7 +137,7 @@ impl Client {
                 let only = tickets.next().filter(|_| tickets.next().is_none());
                 let ticket = only.ok_or(Failed::Invalid("exactly one claim must be waiting"))?;
                 terms.needs_dedup = true; // only its session can end a session's wait
-                Ok(ClientRequest::Admin(Admin::SkipWait { ticket, newer }))
+                Ok(ClientRequest::SkipWait { ticket, newer })
             }
             ClientCall::CloseSession => self.begin_session_close(),
             ClientCall::Request(request) => {
@@ -621,11 +621,11 @@ fn find_invalid_argument(client_call: &ClientCall) -> Option<&'static str> {
     if let ClientCall::Acquire { acquire, .. } = client_call {
         return if acquire.holder.len() > HOLDER_BYTES_MAX {
             Some("the holder's name is longer than 128 bytes")
-        } else if acquire.parts.value().map_or(0, Bytes::len) > VALUE_BYTES_MAX {
+        } else if acquire.value.as_ref().map_or(0, Bytes::len) > VALUE_BYTES_MAX {
             Some("the value is longer than 4 KiB")
         } else if acquire.delay_ms > LOCK_DELAY_MS_MAX {
             Some("the lock delay is longer than 60 s")
-        } else if let Some(Err(reason)) = acquire.parts.owner().map(|it| check_owner_name(it)) {
+        } else if let Some(Err(reason)) = acquire.owner.as_ref().map(|it| check_owner_name(it)) {
             Some(reason)
         } else {
             (acquire.priority > PRIORITY_MAX).then_some("the priority is above 9")

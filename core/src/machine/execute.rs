@@ -102,7 +102,7 @@ impl Machine {
             }
             Operation::Force(force) => self.force_release_or_revoke(command, force, events),
             Operation::Kill(kill) => self.kill_session(command, kill, events),
-            Operation::EditTags(edit) => self.edit_tags(origin, command, edit, events),
+            Operation::EditTags { edit } => self.edit_tags(origin, command, edit, events),
             Operation::Write(write) => self.write_metadata(origin, command, write, events),
             Operation::TaintPrefix { prefix, taints } => {
                 let write = Write::of_prefix_taints(prefix, taints);
@@ -157,7 +157,7 @@ impl Machine {
         let ends = match &command.operation {
             Operation::Acquire(acquire) => {
                 let acquire = self.narrow_any_of_claim(zone, &command.principal, acquire)?;
-                self.check_value_quota(zone, &acquire.parts)?;
+                self.check_value_quota(zone, &acquire)?;
                 return self.dry_run_claim(command, &acquire, session);
             }
             Operation::Convert(convert) => return self.dry_run_conversion(zone, convert, session),
@@ -197,7 +197,9 @@ impl Machine {
                 no_grants_lost(self.plan_open_session(command, identifier)?)
             }
             Operation::Resize { key, .. } => no_grants_lost(self.require_permit_lock(zone, key)?),
-            Operation::EditTags(edit) => no_grants_lost(self.plan_tag_edit(origin, command, edit)?),
+            Operation::EditTags { edit } => {
+                no_grants_lost(self.plan_tag_edit(origin, command, edit)?)
+            }
             Operation::Write(write) => {
                 self.check_writes_no_prefix(write)?;
                 no_grants_lost(self.plan_metadata_write(origin, command, write)?)

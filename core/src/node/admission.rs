@@ -226,7 +226,7 @@ impl Node {
         let operation = schema!(to_operation [match request] {
             ClientRequest::Acquire(mut acquire) => {
                 if self.machine.level() < Level::VERSION_0_4 {
-                    acquire.parts = acquire.parts.with_search_hash(None);
+                    acquire.search_hash = None;
                 }
                 Operation::Acquire(acquire)
             }
@@ -254,8 +254,6 @@ impl Node {
                 Operation::Write(command::Write { fence, ..*write })
             }
             ClientRequest::Admin(Admin::Configure(configure)) => Operation::Configure(configure),
-            ClientRequest::Admin(Admin::EditTags(edit)) => Operation::EditTags(*edit),
-            ClientRequest::Admin(Admin::SkipWait { ticket, newer }) => Operation::SkipWait { ticket, newer },
             ClientRequest::Admin(Admin::Unheard(unheard)) => Operation::Unheard(unheard),
             ClientRequest::Resume { session, secret } => {
                 let is_right = self.tokens.is_valid_session_secret(zone, session, &secret);

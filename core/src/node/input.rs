@@ -30,7 +30,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::net::IpAddr;
-pub use grant_proof_requests::{Convert, Proof, Verify, claim_signing_text, write_signing_text};
+pub use grant_proof_requests::{
+    Convert, Proof, ProvableGrant, Verify, claim_signing_text, write_signing_text,
+};
 pub use request_timing::RequestTiming;
 
 mod grant_proof_requests;
@@ -436,7 +438,7 @@ impl Query {
     }
 }
 
-/// A request of an operator.
+/// A request of an operator, or of a server itself.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Admin {
     /// Change the configuration that all servers share.
@@ -449,16 +451,6 @@ pub enum Admin {
     },
     /// Report that a client did not get an answer. Only the server itself does so.
     Unheard(UndeliveredGrant),
-    /// Set and remove labels or taints by name. Any client may send it: it stands here because
-    /// [`ClientRequest`] is released, and gains no variant.
-    EditTags(Box<TagEdit>),
-    /// Like [`ClientRequest::Cancel`], but the history records the wait as skipped. Any client may send it.
-    SkipWait {
-        /// The ticket of the claim.
-        ticket: TicketId,
-        /// The number of the run that has overtaken it.
-        newer: Fence,
-    },
 }
 
 impl ClientRequest {
@@ -469,11 +461,6 @@ impl ClientRequest {
         } else {
             self
         }
-    }
-
-    /// The request that sets and removes labels or taints by name.
-    pub fn edit_tags(edit: TagEdit) -> Self {
-        Self::Admin(Admin::EditTags(Box::new(edit)))
     }
 
     /// Releases one entry of a grant. If the grant is not re-entrant, this releases all of it.
@@ -520,7 +507,7 @@ impl ClientRequest {
     pub const fn is_clients(&self) -> bool {
         !matches!(
             self,
-            Self::Admin(Admin::Configure(_) | Admin::HandOver { .. } | Admin::Unheard(_))
+            Self::Admin(_)
                 | Self::Servers
                 | Self::Me
                 | Self::Read(Query::Config | Query::Sessions(_) | Query::Waiting(_))
@@ -541,10 +528,7 @@ impl ClientRequest {
         }
         !matches!(
             self,
-            Self::Admin(Admin::Configure(_) | Admin::HandOver { .. } | Admin::Unheard(_))
-                | Self::Servers
-                | Self::Me
-                | Self::Elsewhere { .. }
+            Self::Admin(_) | Self::Servers | Self::Me | Self::Elsewhere { .. }
         )
     }
 

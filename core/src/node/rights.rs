@@ -21,6 +21,7 @@ use crate::machine::ClaimRef;
 use crate::protocol::answer::Refusal;
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
+use crate::protocol::tag_edit::TagEdit;
 use crate::query::{LockView, Scope};
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -86,6 +87,11 @@ fn right_for_targets<'a>(
     }
 }
 
+fn right_for_tag_edit(edit: &TagEdit) -> RequiredRight<'_> {
+    let verb = edit.key.path_prefix().map_or(Verb::Lock, |_| Verb::Force);
+    right_for_locks(verb, [&edit.key])
+}
+
 fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
     schema!(needs [match request] {
         ClientRequest::Acquire(acquire) => right_for_locks(Verb::Lock, acquire.parts.iter().map(|part| &part.key)),
@@ -94,14 +100,9 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
             right_for_targets(Verb::Lock, keys, [ClaimRef::Grant(convert.fence)])
         }
         ClientRequest::Write { write, .. } => right_for_locks(Verb::Lock, [&write.key]),
-        ClientRequest::Admin(Admin::EditTags(edit)) => {
-            let verb = if edit.key.path_prefix().is_some() { Verb::Force } else { Verb::Lock };
-            right_for_locks(verb, [&edit.key])
-        }
         ClientRequest::Force(force) => right_for_targets(Verb::Force, [&force.key], [ClaimRef::Grant(force.fence)]),
         ClientRequest::Kill(kill) => right_for_targets(Verb::Force, [], [ClaimRef::Session(kill.session)]),
         ClientRequest::Admin(Admin::Configure(configure)) => right_for_change(&configure.change),
-        ClientRequest::Admin(Admin::SkipWait { ticket, .. }) => right_for_targets(Verb::Lock, [], [ClaimRef::Ticket(*ticket)]),
         ClientRequest::Admin(Admin::HandOver { .. } | Admin::Unheard(_)) => {
             RequiredRight::Everything(Verb::Admin)
         }
@@ -118,7 +119,7 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
 fn lock_of_taint_change(request: &ClientRequest) -> Option<&Key> {
     if let ClientRequest::Write { write, .. } = request {
         (write.value.is_none() && write.labels.is_none()).then_some(&write.key)
-    } else if let ClientRequest::Admin(Admin::EditTags(edit)) = request {
+    } else if let ClientRequest::EditTags { edit } = request {
         edit.is_of_taints.then_some(&edit.key)
     } else {
         None
@@ -484,10 +485,8 @@ impl Node {
             return right_for_locks(Verb::Force, [key]);
         }
         let mut need = right_for_request(request);
-        let (
-            ClientRequest::Cancel { ticket } | ClientRequest::Admin(Admin::SkipWait { ticket, .. }),
-            Some(zone),
-        ) = (request.inner(), zone)
+        let (ClientRequest::Cancel { ticket } | ClientRequest::SkipWait { ticket, .. }, Some(zone)) =
+            (request.inner(), zone)
         else {
             return need;
         };

@@ -58,18 +58,28 @@ impl Grant {
 
     /// Like [`Self::warnings`], for a caller that knows whether the claim has named an owner.
     pub fn warnings_for(&self, has_owner: bool) -> impl Iterator<Item = &'static str> {
-        let has_no_end = self.life == Lifetime::Static && self.remaining_ms.is_none();
-        let is_short = matches!(self.life, Lifetime::Lease { ttl_ms } if ttl_ms < TTL_MS_SHORT);
-        let warnings = [
-            has_no_end.then_some(match has_owner {
-                true => "this lock never expires: if its holder crashes, release it by its owner's name; set a deadline with `expires`",
-                false => "this lock never expires: if its holder crashes, someone must force-unlock it; set a deadline with `expires`",
-            }),
-            is_short.then_some("the ttl is under 3 s: a short pause of the holder may lose the lock"),
-            self.parts.iter().find_map(|part| part.key.doubt()).map(NameLint::text),
-        ];
-        warnings.into_iter().flatten()
+        grant_warnings(&self.parts, self.life, self.remaining_ms, has_owner)
     }
+}
+
+/// See [`Grant::warnings_for`].
+pub fn grant_warnings(
+    parts: &LockSet,
+    life: Lifetime,
+    remaining_ms: Option<u64>,
+    has_owner: bool,
+) -> impl Iterator<Item = &'static str> {
+    let has_no_end = life == Lifetime::Static && remaining_ms.is_none();
+    let is_short = matches!(life, Lifetime::Lease { ttl_ms } if ttl_ms < TTL_MS_SHORT);
+    let warnings = [
+        has_no_end.then_some(match has_owner {
+            true => "this lock never expires: if its holder crashes, release it by its owner's name; set a deadline with `expires`",
+            false => "this lock never expires: if its holder crashes, someone must force-unlock it; set a deadline with `expires`",
+        }),
+        is_short.then_some("the ttl is under 3 s: a short pause of the holder may lose the lock"),
+        parts.iter().find_map(|part| part.key.doubt()).map(NameLint::text),
+    ];
+    warnings.into_iter().flatten()
 }
 
 schema! { answers [

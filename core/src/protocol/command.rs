@@ -26,10 +26,13 @@ use value_validation::{
     check_prefix_key, check_queue_key, check_reason,
 };
 
+pub use claim::Acquire;
+pub(crate) use claim::claim_options;
 pub use retry_identity::RetryIdentity;
 pub use value_validation::check_owner_name;
 pub(crate) use value_validation::{check_limit_definition, check_limit_name, check_rate_period};
 
+mod claim;
 mod retry_identity;
 mod value_validation;
 
@@ -260,13 +263,6 @@ schema! { operations [
         /// The ticket that is offered its locks.
         ticket: TicketId,
     },
-    /// Like `Cancel`, but the history records the wait as skipped.
-    SkipWait {
-        /// The ticket of the claim.
-        ticket: TicketId,
-        /// The number of the run that has overtaken it.
-        newer: Fence,
-    },
     /// End an offer that was not confirmed in time. Only the leader sends this.
     ExpireOffer {
         /// The ticket that is offered its locks.
@@ -302,8 +298,6 @@ schema! { operations [
     },
     /// Write data on a lock, held or free.
     Write(Write),
-    /// Set and remove labels or taints by name.
-    EditTags(TagEdit),
 }}
 
 /// An answer with a static grant, which its client can ask for again. If the client does not get it,
@@ -329,28 +323,16 @@ impl Operation {
 
     /// The level from which all servers know the command.
     pub(crate) fn required_level(&self) -> Level {
-        if self.has_long_ttl()
-            || matches!(self, Self::Acquire(claim) if claim.parts.has_pool_options())
-        {
-            return Level::VERSION_0_4;
-        }
-        if matches!(self, Self::Acquire(claim) if claim.parts.owner().is_some()) {
-            return Level::VERSION_0_3;
-        }
-        if matches!(self, Self::Acquire(claim) if claim.parts.value().is_some()) {
-            return Level::SENDER_TIME;
-        }
-        if let Self::Configure(Configure {
-            change: Change::Group(change),
-            ..
-        }) = self
-        {
-            return change.required_level();
-        }
-        if self.has_reserved_pairs() {
-            return Level::IN_TIME;
-        }
-        schema!(since [match self] {
+        let of_values = if self.has_long_ttl() {
+            Level::VERSION_0_4
+        } else if self.has_reserved_pairs() {
+            Level::IN_TIME
+        } else {
+            Level::FIRST
+        };
+        of_values.max(schema!(since [match self] {
+            Self::Acquire(claim) => claim.level_of_options(),
+            Self::Configure(Configure { change: Change::Group(change), .. }) => change.required_level(),
             Self::Configure(configure) if configure.change.names_backup_right() => Level::VERSION_0_3,
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
             Self::Configure(Configure { change: Change::Retention(_), .. }) => Level::SENDER_TIME,
@@ -358,10 +340,10 @@ impl Operation {
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
             Self::ExpireOffer { .. } => Level::VERSION_0_3,
-            Self::ExtendOffer { .. } | Self::EditTags(_) | Self::SkipWait { .. } => Level::VERSION_0_4,
-            Self::Acquire(_) | Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
+            Self::ExtendOffer { .. } => Level::VERSION_0_4,
+            Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
             | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
-        })
+        }))
     }
 
     const fn has_long_ttl(&self) -> bool {
@@ -398,34 +380,18 @@ impl Operation {
             Self::Force(force) => check_wait_timeout(force.after_ms.unwrap_or(0)).and(force.cause.check()),
             Self::Kill(kill) => kill.cause.check(),
             Self::Write(write) => write.check(),
-            Self::EditTags(edit) => edit.check(),
             Self::ReportFailure { reason, .. } => check_reason(reason),
             Self::Detach { .. } | Self::CallerLeft { .. } | Self::Unheard { .. } | Self::ExpireOffer { .. }
             | Self::ExtendOffer { .. } => {
                 let is_own = (client == RetryIdentity::None).then_some(());
                 is_own.ok_or("only servers can send this command")
             }
-            Self::Confirm { .. } | Self::SkipWait { .. } => Ok(()),
+            Self::Confirm { .. } => Ok(()),
         })
     }
 }
 
 impl Acquire {
-    /// A claim with these locks and this life that does not wait, and defaults for the rest.
-    pub const fn of(parts: LockSet, life: Lifetime) -> Self {
-        Self {
-            parts,
-            life,
-            wait_ms: 0,
-            holder: Bytes::new(),
-            reentrant: false,
-            delay_ms: 0,
-            priority: 0,
-            tolerates: Tags::NONE,
-            any: None,
-        }
-    }
-
     pub(crate) fn check(&self, client: RetryIdentity) -> Result<(), &'static str> {
         if self.holder.len() > HOLDER_BYTES_MAX {
             return Err("the holder's name is too long");
@@ -621,34 +587,6 @@ impl Cause {
         }
         Ok(())
     }
-}
-
-/// A claim: takes all of its locks at once, or waits for them in their queues.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Acquire {
-    /// The keys of the locks, each with its mode. The claim gets all or none.
-    pub parts: LockSet,
-    /// What ends the grant.
-    pub life: Lifetime,
-    /// How long the claim may wait, in milliseconds of agreed time. With 0 it does not wait.
-    pub wait_ms: u64,
-    /// The holder's name, for people.
-    pub holder: Bytes,
-    /// Whether the claim is re-entrant. If its session already holds all of the locks by a
-    /// re-entrant claim with modes at least as strong, it enters that grant again instead of
-    /// waiting for its own session.
-    pub reentrant: bool,
-    /// The lock delay in milliseconds of agreed time. If the grant is lost, by time or to an
-    /// operator, its locks stay closed for this long. After a release they are free at once.
-    pub delay_ms: u64,
-    /// The priority. Each level counts as an arrival `PRIORITY_STEP` earlier (rule 35).
-    pub priority: u8,
-    /// The taints that the claim tolerates. It is refused for a lock with other taints.
-    pub tolerates: Tags,
-    /// If set, one of the locks is enough (rule 44). The claim gets the first free one in the order
-    /// of keys, starting at this index and wrapping around. If none is free, it gets the first that
-    /// becomes free. `None` claims all locks.
-    pub any: Option<u8>,
 }
 
 /// A conversion of a grant: changes the modes of its locks all at once, or waits for that.

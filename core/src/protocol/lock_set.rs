@@ -9,7 +9,6 @@ use super::key::{Key, KeyKind};
 use crate::base::limits::{CLAIM_KEYS_MAX, KEY_BYTES_MAX};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use bytes::Bytes;
 use smallvec::SmallVec;
 
 /// A value for each lock of a claim.
@@ -32,18 +31,6 @@ pub struct LockSet {
     first: Part,
     /// Empty for most claims, which then need no allocation.
     rest: Box<[Part]>,
-    /// Only a request has them.
-    extras: Option<Box<ClaimExtras>>,
-}
-
-/// Options of a claim that are no fields of `Acquire`, since programs of released clients build that
-/// struct from its fields.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-struct ClaimExtras {
-    value: Option<Bytes>,
-    owner: Option<Bytes>,
-    count: Option<u8>,
-    search_hash: Option<u64>,
 }
 
 /// Why some keys do not form a valid claim.
@@ -89,13 +76,18 @@ impl Part {
     }
 }
 
+impl AsRef<Self> for LockSet {
+    fn as_ref(&self) -> &Self {
+        self
+    }
+}
+
 impl LockSet {
     /// A claim for one lock.
     pub fn one(key: Key, mode: Mode) -> Self {
         Self {
             first: Part { key, mode },
             rest: Box::default(),
-            extras: None,
         }
     }
 
@@ -137,91 +129,7 @@ impl LockSet {
             core::mem::swap(&mut first, second);
         }
         rest.sort_by_key(is_limited);
-        Self {
-            first,
-            rest,
-            extras: None,
-        }
-    }
-
-    /// The same claim, whose grant writes this value on the first lock in the same step.
-    #[must_use]
-    pub fn with_value(self, value: Option<Bytes>) -> Self {
-        self.with_extras(|extras| extras.value = value)
-    }
-
-    /// The same claim with an owner, by which its user finds the grant without the token.
-    #[must_use]
-    pub fn with_owner(self, owner: Option<Bytes>) -> Self {
-        self.with_extras(|extras| extras.owner = owner)
-    }
-
-    /// The same claim for any of these locks, which takes this many of them at once.
-    #[must_use]
-    pub fn with_count(self, count: Option<u8>) -> Self {
-        self.with_extras(|extras| extras.count = count)
-    }
-
-    /// The same claim for any of these locks, which the search with this hash has found. A retry may
-    /// name other locks, but must have the same search.
-    #[must_use]
-    pub fn with_search_hash(self, hash: Option<u64>) -> Self {
-        self.with_extras(|extras| extras.search_hash = hash)
-    }
-
-    /// These locks, with the options of another claim.
-    #[must_use]
-    pub fn with_options_of(self, other: &Self) -> Self {
-        let extras = other.extras.clone();
-        Self { extras, ..self }
-    }
-
-    fn with_extras(self, change: impl FnOnce(&mut ClaimExtras)) -> Self {
-        let mut extras = self.extras.map(|it| *it).unwrap_or_default();
-        change(&mut extras);
-        let extras = (extras != ClaimExtras::default()).then(|| Box::new(extras));
-        Self { extras, ..self }
-    }
-
-    pub(crate) fn explicit_count(&self) -> Option<u8> {
-        self.extras.as_ref()?.count
-    }
-
-    /// How many locks a claim for any of these takes.
-    pub fn wanted_count(&self) -> usize {
-        self.explicit_count().map_or(1, usize::from)
-    }
-
-    /// The hash of the search that has found these locks.
-    pub fn search_hash(&self) -> Option<u64> {
-        self.extras.as_ref()?.search_hash
-    }
-
-    pub(crate) fn has_pool_options(&self) -> bool {
-        self.explicit_count().is_some() || self.search_hash().is_some()
-    }
-
-    pub(crate) const fn has_extras(&self) -> bool {
-        self.extras.is_some()
-    }
-
-    /// The owner of the claim.
-    pub fn owner(&self) -> Option<&Bytes> {
-        self.extras.as_ref()?.owner.as_ref()
-    }
-
-    /// The value that the grant writes on the first lock.
-    pub fn value(&self) -> Option<&Bytes> {
-        self.extras.as_ref()?.value.as_ref()
-    }
-
-    /// The locks alone.
-    pub(crate) fn without_extras(&self) -> Self {
-        Self {
-            first: self.first.clone(),
-            rest: self.rest.clone(),
-            extras: None,
-        }
+        Self { first, rest }
     }
 
     /// The first key. It stands for the claim where one key is needed, as in its
@@ -249,9 +157,7 @@ impl LockSet {
     pub fn of(&self, key: &Key) -> Option<&Part> {
         self.iter().find(|part| part.key == *key)
     }
-}
 
-impl LockSet {
     /// The part by which the server finds further locks, if there is one.
     pub fn indirect(&self) -> Option<&Part> {
         self.iter().find(|part| part.key.kind().is_indirect())

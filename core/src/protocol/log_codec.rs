@@ -16,7 +16,6 @@ use super::command::{
 use super::key::KeyError;
 use super::lock_set::PartsError;
 use super::schema::schema;
-use super::tag_edit::TagEdit;
 use crate::base::ids::{Fence, ZoneId};
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -146,7 +145,6 @@ schema! { log [formats!] {{
     [14] Convert(Convert { fence, parts, wait_ms }) = (fence parts wait_ms);
     [5] Confirm { ticket } = (ticket);
     [49] ExtendOffer { ticket } = (ticket);
-    [51] SkipWait { ticket, newer } = (ticket newer);
     [42] ExpireOffer { ticket, until } = (ticket until);
     [27] CallerLeft { ticket, last, returns } = (ticket last returns);
     [28] Unheard(UndeliveredGrant { fence, session, request }) = (fence session request);
@@ -157,7 +155,6 @@ schema! { log [formats!] {{
     [24] Detach { session } = (session);
     [21] Write(Write { key, fence, expect, value, labels, taints })
         = (key fence expect value labels taints);
-    [50] EditTags(TagEdit { key, is_of_taints, set, removed }) = (key is_of_taints set removed);
     [40] ReportFailure { key, fence, exit_status, reason } = (key fence exit_status reason);
     [15] Force(Force { key, fence, after_ms: None, cause }) = (key fence cause);
     [18] Force(Force { key, fence, after_ms: Some(after_ms), cause }) = (key fence cause after_ms);

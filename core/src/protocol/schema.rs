@@ -9,6 +9,7 @@
 //!
 //! `execute.rs` says what a command does. A command whose values are a struct, such as `Acquire`, and
 //! an answer that changes later, such as `Granted`, have rows in the table of each format instead.
+//! `command/claim.rs` has the options of a claim.
 //!
 //! | column | |
 //! |---|---|
@@ -110,6 +111,17 @@ macro_rules! schema {
                 }
                 /// Ends the wait of a claim.
                 native: CANCEL = 0x7012, log: [4], since: FIRST, check: Ok(()),
+                needs: right_for_targets(Verb::Lock, [], [ClaimRef::Ticket(*ticket)]), counted: false;
+
+                /// Like `Cancel`, but the history records the wait as skipped.
+                SkipWait {
+                    /// The ticket of the claim.
+                    ticket: TicketId = TICKET,
+                    /// The number of the run that has overtaken it.
+                    newer: Fence = FENCE,
+                }
+                /// Like `CANCEL`, but the history records the wait as skipped for the run with the number in `FENCE`.
+                native: SKIP_WAIT = 0x7051, log: [51], since: VERSION_0_4, check: Ok(()),
                 needs: right_for_targets(Verb::Lock, [], [ClaimRef::Ticket(*ticket)]), counted: false;
 
                 /// End what the claim with a key has got: its wait, or its grant. The answer is that of
@@ -227,6 +239,16 @@ macro_rules! schema {
                 native: TAINT_PREFIX = 0x704c, log: [46], since: VERSION_0_3,
                 check: check_prefix_key(prefix),
                 needs: right_for_locks(Verb::Force, [prefix]), counted: false;
+
+                /// Set and remove labels or taints by name. For a prefix it is not counted, since a busy
+                /// zone must not delay a freeze.
+                EditTags {
+                    /// The lock or prefix, and its changes.
+                    edit: TagEdit = LOCK_NAME,
+                }
+                /// Sets and removes labels or taints by name.
+                native: EDIT_TAGS = 0x704f, log: [50], since: VERSION_0_4, check: edit.check(),
+                needs: right_for_tag_edit(edit), counted: edit.key.path_prefix().is_none();
 
                 /// Remove an override, or a limit with its overrides.
                 RemoveLimit {

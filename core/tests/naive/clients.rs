@@ -497,7 +497,7 @@ impl Clients {
             },
             RetryKind::Pool(change) => match &mut command.operation {
                 Operation::Acquire(claim) if claim.any.is_some() => {
-                    claim.parts = self.changed_pool(&claim.parts, *change)
+                    self.change_pool(claim, *change);
                 }
                 _ => return None,
             },

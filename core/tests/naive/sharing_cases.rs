@@ -107,7 +107,7 @@ impl SharingCases {
                 vec!["transfer to a count"]
             }
             Operation::ExtendOffer { .. } => vec!["extension"],
-            Operation::EditTags(edit) => match (edit.key().path_prefix(), edit.is_of_taints()) {
+            Operation::EditTags { edit } => match (edit.key().path_prefix(), edit.is_of_taints()) {
                 (None, false) => vec!["edit of a lock's labels"],
                 (None, true) => vec!["edit of a lock's taints"],
                 (Some(_), false) => vec!["edit of a prefix's labels"],
@@ -138,7 +138,7 @@ impl SharingCases {
             .iter()
             .filter_map(|it| step.before.lock(command.zone, &it.key));
         let mut holders = locks.flat_map(|lock| &lock.holders);
-        let is_owned = holders.any(|it| Some(&it.owner) == claim.parts.owner());
+        let is_owned = holders.any(|it| Some(&it.owner) == claim.owner.as_ref());
         let kinds = [
             has_count(claim).then_some("new count"),
             is_owned.then_some("owned candidate"),
@@ -148,8 +148,8 @@ impl SharingCases {
 }
 
 fn retry_kind(first: &Acquire, again: &Acquire) -> &'static str {
-    match (first.parts.search_hash(), again.parts.search_hash()) {
-        _ if first.parts.wanted_count() != again.parts.wanted_count() => "retry with another count",
+    match (first.search_hash, again.search_hash) {
+        _ if first.wanted_count() != again.wanted_count() => "retry with another count",
         (None, Some(_)) => "retry that adds a search",
         (Some(old), Some(new)) if old != new => "retry with another search",
         (Some(_), Some(_)) if first.parts.iter().ne(again.parts.iter()) => {
@@ -166,7 +166,7 @@ const fn is_long_lease(answer: &Answer) -> bool {
 }
 
 fn has_count(claim: &Acquire) -> bool {
-    claim.parts.wanted_count() > 1
+    claim.wanted_count() > 1
 }
 
 fn kind_of(claim: &Acquire) -> &'static str {

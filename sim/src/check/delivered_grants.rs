@@ -219,7 +219,7 @@ impl GrantChecker {
             requested.is_some_and(|requested| is_converted || same_mode(requested.mode, part.mode))
         };
         let count = if any.is_some() {
-            parts.wanted_count()
+            claim.acquire.wanted_count()
         } else {
             parts.count()
         };

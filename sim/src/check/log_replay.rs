@@ -81,6 +81,15 @@ struct PendingClaim {
     candidates: Vec<Part>,
 }
 
+impl PendingClaim {
+    fn wanted_count(&self) -> usize {
+        match &self.command.operation {
+            Operation::Acquire(claim) => claim.wanted_count(),
+            _ => 1,
+        }
+    }
+}
+
 /// The checkers' own replay of the log.
 #[derive(Debug)]
 pub struct LogReplay {
@@ -639,7 +648,7 @@ impl LogReplay {
                     .as_ref()
                     .and_then(|claim| converted_fence(&claim.command));
                 if let Some(claim) = claim {
-                    marks.hit_if(claim.parts.wanted_count() > 1, Mark::CountGrantedAfterWait);
+                    marks.hit_if(claim.wanted_count() > 1, Mark::CountGrantedAfterWait);
                     self.on_request_granted(&claim.command, grant, errors, marks);
                     errors.check(
                         is_granted_as_requested(&claim, &grant.parts),

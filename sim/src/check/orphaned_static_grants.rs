@@ -37,7 +37,7 @@ impl StaticGrantChecker {
     pub fn on_command(&mut self, command: &Command) {
         if let Operation::Acquire(acquire) = &command.operation
             && acquire.life == Lifetime::Static
-            && acquire.parts.owner().is_none()
+            && acquire.owner.is_none()
             && !self.unchecked.contains(&acquire.holder)
         {
             let CommandId { node, boot, .. } = command.command_id;

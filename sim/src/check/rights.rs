@@ -55,7 +55,7 @@ impl RightsChecker {
                 "no user takes a lock without a right",
                 || format!("{user}: {:?}", command.operation),
             );
-            if let Operation::EditTags(edit) = &command.operation {
+            if let Operation::EditTags { edit } = &command.operation {
                 errors.check(
                     self.recent_rights().any(|it| may_edit(it, &user, edit)),
                     "no user edits labels or taints without a right",

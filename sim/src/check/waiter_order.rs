@@ -33,8 +33,8 @@ pub struct QueueOrderChecker {
     queues: BTreeMap<(ZoneId, Key), BTreeMap<QueuePosition, Mode>>,
     by_ticket: BTreeMap<TicketId, (ZoneId, QueuePosition, LockSet)>,
     /// Claims for any of several locks. The log does not tell which queues they leave for an offer,
-    /// so they are in none from then on.
-    any_of: BTreeSet<TicketId>,
+    /// so they are in none from then on. Each has the number of locks that it takes.
+    any_of: BTreeMap<TicketId, usize>,
     /// Waiters that were disconnected for a while. They are in no queue here, because the log does
     /// not tell when they came back.
     disconnected: BTreeSet<TicketId>,
@@ -65,7 +65,8 @@ impl QueueOrderChecker {
         errors: &mut Violations,
     ) -> bool {
         let turn = QueuePosition::of_claim(acquire, arrived, ticket);
-        let passes = self.enqueue((zone, &acquire.parts), turn, acquire.any.is_some(), errors);
+        let any_count = acquire.any.map(|_| acquire.wanted_count());
+        let passes = self.enqueue(zone, &acquire.parts, turn, any_count, errors);
         if acquire.parts.indirect().is_some() {
             // The log does not tell in which queue it waits. It must still pass no other claim.
             self.leave_queues(ticket);
@@ -83,14 +84,15 @@ impl QueueOrderChecker {
         errors: &mut Violations,
     ) {
         let turn = QueuePosition::of_conversion(arrived, ticket);
-        self.enqueue((zone, parts), turn, false, errors);
+        self.enqueue(zone, parts, turn, None, errors);
     }
 
     fn enqueue(
         &mut self,
-        (zone, parts): (ZoneId, &LockSet),
+        zone: ZoneId,
+        parts: &LockSet,
         turn: QueuePosition,
-        is_any: bool,
+        any_count: Option<usize>,
         errors: &mut Violations,
     ) -> bool {
         let ticket = turn.2;
@@ -102,10 +104,10 @@ impl QueueOrderChecker {
         });
         self.last = ticket;
         let mut passes = false;
-        if is_any {
-            self.any_of.insert(ticket);
+        if let Some(count) = any_count {
+            self.any_of.insert(ticket, count);
         }
-        for part in parts.iter().filter(|_| !is_any) {
+        for part in parts.iter().filter(|_| any_count.is_none()) {
             let line = self.queues.entry((zone, part.key.clone())).or_default();
             passes |= line.last_key_value().is_some_and(|(last, _)| turn < *last);
             line.insert(turn, part.mode);
@@ -117,7 +119,7 @@ impl QueueOrderChecker {
     /// A holder transferred its lock to this ticket, past all other waiters.
     pub fn on_transferred(&mut self, ticket: TicketId) {
         self.served.insert(ticket);
-        if self.any_of.contains(&ticket) {
+        if self.any_of.contains_key(&ticket) {
             self.leave_queues(ticket);
         }
     }
@@ -145,13 +147,11 @@ impl QueueOrderChecker {
             return;
         }
         let passed = |part: &Part| self.first_overtaken(*zone, &part.key, (*turn, part.mode));
-        if self.any_of.contains(&ticket) {
+        if let Some(wanted) = self.any_of.get(&ticket) {
             let first = parts.iter().filter(|part| passed(part).is_none());
-            errors.check(
-                first.count() >= parts.wanted_count(),
-                "first come, first served",
-                || format!("ticket {ticket} passed others on too many of {parts:?}"),
-            );
+            errors.check(first.count() >= *wanted, "first come, first served", || {
+                format!("ticket {ticket} passed others on too many of {parts:?}")
+            });
             return self.leave_queues(ticket);
         }
         for part in parts.iter() {
@@ -231,7 +231,7 @@ impl QueueOrderChecker {
 
     /// A claim for named locks has no offer, if it had one.
     pub fn on_offer_withdrawn(&mut self, ticket: TicketId) {
-        if !self.any_of.contains(&ticket) {
+        if !self.any_of.contains_key(&ticket) {
             self.served.remove(&ticket);
         }
     }
@@ -241,7 +241,7 @@ impl QueueOrderChecker {
         let Some((zone, turn, parts)) = self.by_ticket.get(&ticket) else {
             return;
         };
-        let is_known = !self.any_of.contains(&ticket)
+        let is_known = !self.any_of.contains_key(&ticket)
             && !self.disconnected.contains(&ticket)
             && parts.indirect().is_none();
         for part in parts.iter().filter(|_| is_known) {
@@ -252,7 +252,7 @@ impl QueueOrderChecker {
 
     /// A claim for any waits for these locks, unless it has had an offer.
     pub fn join_queues(&mut self, ticket: TicketId, candidates: Vec<Part>) {
-        let is_known = self.any_of.contains(&ticket) && self.awaits_offer(ticket);
+        let is_known = self.any_of.contains_key(&ticket) && self.awaits_offer(ticket);
         let Some((zone, turn, _)) = self.by_ticket.get(&ticket).filter(|_| is_known) else {
             return;
         };

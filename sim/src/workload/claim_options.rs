@@ -4,14 +4,32 @@ use super::Client;
 use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::lock_set::LockSet;
 
+/// The locks of a claim, with its options if they are from a pool.
+pub(super) struct ChosenLocks {
+    pub(super) parts: LockSet,
+    pub(super) count: Option<u8>,
+    pub(super) search_hash: Option<u64>,
+}
+
+impl From<LockSet> for ChosenLocks {
+    fn from(parts: LockSet) -> Self {
+        Self {
+            parts,
+            count: None,
+            search_hash: None,
+        }
+    }
+}
+
 impl Client {
     /// One client in three accepts any one of the locks that it names.
-    pub(super) fn any_of_option(&self, parts: &LockSet, reentrant: bool) -> Option<u8> {
+    pub(super) fn any_of_option(&self, chosen: &ChosenLocks, reentrant: bool) -> Option<u8> {
+        let parts = &chosen.parts;
         let by_permits = |mode| matches!(mode, Mode::Permits { .. });
         let is_plain = !reentrant && !parts.iter().any(|part| by_permits(part.mode));
         let has_choice = parts.count() > 1 && parts.indirect().is_none();
         let is_content = self.index % 3 == 1 && is_plain && has_choice;
-        (is_content || parts.search_hash().is_some()).then_some((self.acked % 4) as u8)
+        (is_content || chosen.search_hash.is_some()).then_some((self.acked % 4) as u8)
     }
 
     /// The life of a static lock. Every other one has an end.

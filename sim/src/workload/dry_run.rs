@@ -3,7 +3,7 @@
 use super::operation::OpKind;
 use super::{Client, ClientContext, ZONE};
 use tenure_core::base::ids::{Boot, NodeId, Slot};
-use tenure_core::node::input::{Admin, ClientRequest};
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::command::{Command, CommandId, Convert, Operation, Validity};
 use tenure_core::query::DryRun;
 
@@ -50,7 +50,7 @@ fn to_log_operation(request: &ClientRequest) -> Option<Operation> {
         ClientRequest::CloseSession { session } => Operation::CloseSession { session },
         ClientRequest::Force(force) => Operation::Force(force),
         ClientRequest::Kill(kill) => Operation::Kill(kill),
-        ClientRequest::Admin(Admin::EditTags(edit)) => Operation::EditTags(*edit),
+        ClientRequest::EditTags { edit } => Operation::EditTags { edit },
         _ => return None,
     })
 }

@@ -223,7 +223,7 @@ impl Client {
         self.reads += 1;
         let queue = QUEUES[self.reads as usize % QUEUES.len()];
         let parts = item_claim_lock_set(queue, None, ChannelOrder::Oldest);
-        self.start_claim(parts, LAST_LEASE, false, scene);
+        self.start_claim(parts.into(), LAST_LEASE, false, scene);
     }
 
     /// A request was answered that may be about an item.

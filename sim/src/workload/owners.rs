@@ -42,7 +42,7 @@ impl Client {
         let key = self.random_lock_key();
         if self.naming == RequestNaming::Keyed && !self.is_holding_or_claiming(&key) {
             let parts = LockSet::one(key, Mode::Shared);
-            self.start_claim(parts, Lifetime::Static, false, scene);
+            self.start_claim(parts.into(), Lifetime::Static, false, scene);
             if self.rand.chance(300_000) {
                 self.crash(scene);
             }

@@ -1,5 +1,6 @@
 //! A client that searches a pool, and claims some of the locks that it finds.
 
+use super::claim_options::ChosenLocks;
 use super::operation::{Op, OpKind};
 use super::{Client, ClientContext};
 use crate::check::log_replay::{POOL_LABEL, PoolAnswer};
@@ -21,15 +22,14 @@ impl Op {
     pub(super) fn vary_candidates(&mut self) {
         if let OpKind::Acquire(first) = &self.kind
             && let ClientRequest::Acquire(next) = &mut self.request.ask
-            && first.parts.search_hash().is_some()
-            && first.parts.count() > first.parts.wanted_count()
+            && first.search_hash.is_some()
+            && first.parts.count() > first.wanted_count()
         {
             let kept = first
                 .parts
                 .iter()
                 .skip(usize::from(self.sent.is_multiple_of(2)));
-            let parts = LockSet::new(kept.cloned().collect()).expect("a candidate is left");
-            next.parts = parts.with_options_of(&first.parts);
+            next.parts = LockSet::new(kept.cloned().collect()).expect("a candidate is left");
         }
     }
 }
@@ -96,32 +96,32 @@ impl Client {
         }
     }
 
-    fn random_pool_claim(&mut self, page: &Page) -> Option<LockSet> {
+    fn random_pool_claim(&mut self, page: &Page) -> Option<ChosenLocks> {
         let mode = self.random_element(&[Mode::Exclusive, Mode::Exclusive, Mode::Shared]);
         let keys = page.locks.iter().map(|it| it.key.clone());
         let unused = keys.filter(|key| !self.is_holding_or_claiming(key));
         let parts = LockSet::new(unused.map(|key| Part { key, mode }).collect()).ok()?;
         let count = 1 + self.rand.index(parts.count().min(COUNT_MAX)) as u8;
-        Some(
-            parts
-                .with_search_hash(Some(SEARCH_HASH))
-                .with_count((count > 1).then_some(count)),
-        )
+        Some(ChosenLocks {
+            parts,
+            count: (count > 1).then_some(count),
+            search_hash: Some(SEARCH_HASH),
+        })
     }
 
     /// Sometimes uses the key of a granted claim again, for another count or search.
     pub(super) fn maybe_reuse_key(&mut self, op: &Op, scene: &mut ClientContext<'_>) {
         if let OpKind::Acquire(granted) = &op.kind
-            && granted.parts.search_hash().is_some()
+            && granted.search_hash.is_some()
             && matches!(granted.life, Lifetime::Lease { .. })
             && matches!(op.request.client, RetryIdentity::Key(_))
             && self.rand.chance(300_000)
         {
             let mut claim = granted.clone();
-            claim.parts = match claim.parts.wanted_count() {
-                1 => claim.parts.with_search_hash(Some(SEARCH_HASH + 1)),
-                _ => claim.parts.with_count(None),
-            };
+            match claim.wanted_count() {
+                1 => claim.search_hash = Some(SEARCH_HASH + 1),
+                _ => claim.count = None,
+            }
             let request = ClientRequest::Acquire(claim);
             self.start_operation(OpKind::ReuseKey, op.request.client, request, scene);
         }

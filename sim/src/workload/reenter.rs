@@ -46,7 +46,7 @@ impl Client {
         }
         let parts = all[self.rand.index(all.len())].clone();
         if let Some(parts) = self.vary_modes(&parts) {
-            self.start_claim(parts, Lifetime::Session, true, scene);
+            self.start_claim(parts.into(), Lifetime::Session, true, scene);
         }
         true
     }

@@ -1,5 +1,6 @@
 //! What a client decides to do, and how it sends requests.
 
+use super::claim_options::ChosenLocks;
 use super::operation::{Attempt, Op, OpKind};
 use super::pools::LONG_LEASE;
 use super::{Client, ClientAction, ClientContext, RequestNaming, WakeReason, ZONE};
@@ -276,9 +277,9 @@ impl Client {
     }
 
     /// Claims the locks that `choose` draws, unless the client has enough claims.
-    pub(super) fn claim_random_locks(
+    pub(super) fn claim_random_locks<T: Into<ChosenLocks>>(
         &mut self,
-        choose: impl FnOnce(&mut Self) -> Option<LockSet>,
+        choose: impl FnOnce(&mut Self) -> Option<T>,
         scene: &mut ClientContext<'_>,
     ) {
         let is_claim = |op: &Op| matches!(op.kind, OpKind::Acquire(_));
@@ -287,9 +288,10 @@ impl Client {
         {
             return;
         }
-        let Some(parts) = choose(self) else {
+        let Some(chosen) = choose(self).map(T::into) else {
             return;
         };
+        let parts = &chosen.parts;
         // The static grant of a client that crashed would fill a limit for ever.
         let is_direct = parts.indirect().is_none();
         let (low, high) = self.knobs.ttl_ms;
@@ -298,7 +300,7 @@ impl Client {
         };
         let life = match self.naming {
             RequestNaming::Session if self.rand.chance(700_000) => Lifetime::Session,
-            RequestNaming::Keyed if parts.search_hash().is_some() && self.rand.chance(100_000) => {
+            RequestNaming::Keyed if chosen.search_hash.is_some() && self.rand.chance(100_000) => {
                 LONG_LEASE
             }
             RequestNaming::Keyed if is_direct && self.rand.chance(150_000) => {
@@ -313,9 +315,9 @@ impl Client {
             && life == Lifetime::Session
             && is_direct
             && !by_permits
-            && parts.search_hash().is_none()
+            && chosen.search_hash.is_none()
             && self.rand.chance(500_000);
-        self.start_claim(parts, life, reentrant, scene);
+        self.start_claim(chosen, life, reentrant, scene);
         let may_vanish = life == Lifetime::Static && self.knobs.vanish_ppm > 0;
         if may_vanish && self.rand.chance(self.knobs.vanish_ppm) {
             self.crash(scene);
@@ -324,16 +326,20 @@ impl Client {
 
     pub(super) fn start_claim(
         &mut self,
-        parts: LockSet,
+        chosen: ChosenLocks,
         life: Lifetime,
         reentrant: bool,
         scene: &mut ClientContext<'_>,
     ) {
         let waits = !scene.draining && self.rand.chance(self.knobs.wait_ppm);
-        let any = self.any_of_option(&parts, reentrant);
-        let owner = self.random_owner(&parts, life);
+        let any = self.any_of_option(&chosen, reentrant);
+        let owner = self.random_owner(&chosen.parts, life);
         let acquire = Acquire {
-            parts: parts.with_owner(owner),
+            parts: chosen.parts,
+            count: chosen.count,
+            search_hash: chosen.search_hash,
+            owner,
+            value: None,
             life,
             reentrant,
             wait_ms: if waits {

@@ -67,7 +67,7 @@ impl Client {
 
     fn start_edit(&mut self, edit: TagEdit, as_operator: bool, scene: &mut ClientContext<'_>) {
         let name = RetryIdentity::Key(self.next_request_id());
-        let request = ClientRequest::edit_tags(edit);
+        let request = ClientRequest::EditTags { edit };
         self.start_operation(OpKind::EditTags { as_operator }, name, request, scene);
     }
 }

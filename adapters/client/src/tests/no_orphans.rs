@@ -1,8 +1,10 @@
 //! No lock stays held without a holder.
 
 use super::*;
-use crate::{Acquire, Fence, LockSet, Proof};
+use crate::{Fence, Proof};
 use tenure_core::client::ClientCall;
+use tenure_core::protocol::command::Acquire;
+use tenure_core::protocol::lock_set::LockSet;
 
 /// A client with little patience for each call.
 fn short_timeout_client(server: &Server) -> Client {

@@ -126,7 +126,7 @@ async fn submit_claim(
         content: (waits && ask_again.is_some() && key.is_none())
             .then(|| ClaimContent::new(&acquire)),
         warnings,
-        has_owner: acquire.parts.owner().is_some(),
+        has_owner: acquire.owner.is_some(),
     };
     if let Some(waiting) = context.resume_wait(&options) {
         return context.await_ticket(waiting, options).await;

@@ -210,7 +210,7 @@ impl Gateway {
                 request.ask,
                 ClientRequest::Convert(_) | ClientRequest::Adopt { .. }
             )
-            || matches!(&request.ask, ClientRequest::Acquire(claim) if claim.parts.owner().is_some());
+            || matches!(&request.ask, ClientRequest::Acquire(claim) if claim.owner.is_some());
         let mut calls = lock(&self.shared.calls);
         calls.next += 1;
         let number = calls.next << 1 | u64::from(is_retryable);

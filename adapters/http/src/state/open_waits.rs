@@ -57,8 +57,8 @@ impl ClaimContent {
             ..claim.clone()
         };
         // Each attempt may find other locks of a large pool, so one name stands for them.
-        if let Some(Ok(key)) = claim.parts.search_hash().map(|_| Key::from_path("pool")) {
-            claim.parts = LockSet::one(key, claim.parts.first().mode).with_options_of(&claim.parts);
+        if let Some(Ok(key)) = claim.search_hash.map(|_| Key::from_path("pool")) {
+            claim.parts = LockSet::one(key, claim.parts.first().mode);
         }
         Box::new(Self { claim })
     }

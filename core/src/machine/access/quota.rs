@@ -45,7 +45,7 @@ impl Acquire {
     /// How many locks the claim counts for its user. A claim for any of several counts as one.
     pub(in crate::machine) fn quota_lock_count(&self) -> usize {
         self.any
-            .map_or_else(|| self.parts.count(), |_| self.parts.wanted_count())
+            .map_or_else(|| self.parts.count(), |_| self.wanted_count())
     }
 }
 

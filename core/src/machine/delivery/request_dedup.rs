@@ -11,7 +11,9 @@ use crate::machine::store::records::{
 };
 use crate::machine::{LogPosition, Machine, len_to_u64};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
-use crate::protocol::command::{Acquire, Command, Force, Operation, RetryIdentity, Write};
+use crate::protocol::command::{
+    Acquire, Command, Force, Operation, RetryIdentity, Write, claim_options,
+};
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::log_codec;
 use crate::protocol::tags::Tags;
@@ -146,7 +148,7 @@ impl RequestHashes {
         let without_search = request_content_hash(command, scratch);
         let mut stored = without_search;
         if let Operation::Acquire(claim) = &command.operation
-            && let Some(search) = claim.parts.search_hash()
+            && let Some(search) = claim.search_hash
         {
             stored = hash64_seeded(without_search, &search.to_le_bytes());
         }
@@ -166,27 +168,28 @@ fn write_log_encoding(scratch: &mut Vec<u8>, operation: &Operation) {
     write_kind_and_numbers(scratch, 0, &[number.into()]);
 }
 
-/// The value does not count, since servers of earlier versions drop it.
+macro_rules! define_option_hash {
+    ($($(#[$doc:meta])* $name:ident: $type:ty, since: $since:tt, log: $log:tt, native: $native:tt, hash: [$(text $text_kind:literal ($text:expr))? $(number $kind:literal ($number:expr))?];)*) => {
+        /// Writes the texts before the numbers. An empty text and a zero are left out.
+        fn write_options_hash_input(scratch: &mut Vec<u8>, claim: &Acquire) {
+            $($(let $name = &claim.$name;
+            if let text @ [_, ..] = $text {
+                write_kind_and_numbers(scratch, $text_kind, &[len_to_u64(text.len())]);
+                scratch.extend_from_slice(text);
+            })?)*
+            $($(let $name = claim.$name;
+            if let number @ 1.. = u64::from($number) {
+                write_kind_and_numbers(scratch, $kind, &[number]);
+            })?)*
+        }
+    };
+}
+
+claim_options!(define_option_hash);
+
 fn write_claim_hash_input(scratch: &mut Vec<u8>, acquire: &Acquire) {
     let life = acquire.life.to_hash_field();
-    if !acquire.tolerates.is_empty() {
-        let tags = acquire.tolerates.as_bytes();
-        write_kind_and_numbers(scratch, 21, &[len_to_u64(tags.len())]);
-        scratch.extend_from_slice(tags);
-    }
-    if let Some(owner) = acquire.parts.owner() {
-        write_kind_and_numbers(scratch, 28, &[len_to_u64(owner.len())]);
-        scratch.extend_from_slice(owner);
-    }
-    if acquire.delay_ms > 0 {
-        write_kind_and_numbers(scratch, 17, &[acquire.delay_ms]);
-    }
-    if acquire.priority > 0 {
-        write_kind_and_numbers(scratch, 19, &[acquire.priority.into()]);
-    }
-    if acquire.parts.wanted_count() > 1 {
-        write_kind_and_numbers(scratch, 29, &[len_to_u64(acquire.parts.wanted_count())]);
-    }
+    write_options_hash_input(scratch, acquire);
     if acquire.any.is_some() {
         // The available locks may have changed since, and the first one to try is random.
         let modes = acquire

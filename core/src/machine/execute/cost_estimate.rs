@@ -112,7 +112,7 @@ impl Machine {
             | Operation::Kill(_)
             | Operation::Resize { .. }
             | Operation::Write(_)
-            | Operation::EditTags(_)
+            | Operation::EditTags { .. }
             | Operation::TaintPrefix { .. }
             | Operation::Pass { .. }
             | Operation::RetryItem { .. }

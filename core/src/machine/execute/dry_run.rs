@@ -106,7 +106,7 @@ impl Machine {
             }
             ClaimPlan::Wait => {
                 let known = existing_locks(&found, &acquire.parts);
-                let is_any = acquire.any.is_some() || acquire.parts.has_pool_options();
+                let is_any = acquire.any.is_some() || acquire.has_pool_options();
                 self.dry_run_queued_claim(queue_key, None, &known, is_any)
             }
         })

@@ -170,7 +170,12 @@ impl Machine {
             return Err(Refusal::ZoneClosed);
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
-        self.check_owner_holds_none(zone, &command.principal, &acquire.parts)?;
+        self.check_owner_holds_none(
+            zone,
+            &command.principal,
+            acquire.owner.as_deref(),
+            &acquire.parts,
+        )?;
         let resolved = self.resolve_indirect_locks((zone, requested), (queue_key, None), search)?;
         self.check_indirect_claim_fits(command, acquire, queue_key, resolved)
     }

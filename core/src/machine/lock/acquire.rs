@@ -22,7 +22,7 @@ impl Machine {
         from: RequestSource,
         events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        self.check_value_quota(command.zone, &acquire.parts)?;
+        self.check_value_quota(command.zone, acquire)?;
         if acquire.parts.indirect().is_some() {
             self.check_overtakes_no_returning_claim(command.zone, &acquire.parts)?;
             return self.grant_or_queue_indirect_claim(origin, command, acquire, from);
@@ -70,7 +70,7 @@ impl Machine {
             return Ok(self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from));
         }
         let grant = self.grant_without_waiting(&claimed, options, (command, from));
-        let granted = self.granted_answer(grant, acquire.parts.without_extras());
+        let granted = self.granted_answer(grant, acquire.parts.clone());
         if acquire.reentrant {
             claimed
                 .iter()
@@ -89,17 +89,14 @@ impl Machine {
         GrantOptions {
             lifetime: acquire.life,
             holder,
-            owner: acquire
-                .parts
-                .owner()
-                .map_or_else(Box::default, |it| (**it).into()),
+            owner: acquire.owner.as_deref().unwrap_or_default().into(),
             reentrant: acquire.reentrant,
             delay_ms: u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX),
             priority: acquire.priority,
             any: acquire.any.is_some(),
-            any_count: acquire.parts.explicit_count(),
+            any_count: acquire.count,
             requested: None,
-            value: acquire.parts.value().map(|value| (**value).into()),
+            value: acquire.value.as_deref().map(Box::from),
             user: self.ensure_user_record(command),
         }
     }

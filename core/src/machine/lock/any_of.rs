@@ -63,12 +63,12 @@ impl Machine {
             return Ok(Cow::Borrowed(acquire));
         };
         let allowance = self.user_allowance(zone, user);
-        let wanted = acquire.parts.wanted_count();
+        let wanted = acquire.wanted_count();
         let has_counts = self.level >= Level::VERSION_0_4;
         let check = |parts: &LockSet| {
             self.check_taints(zone, parts, &acquire.tolerates)?;
             if has_counts {
-                self.check_owner_holds_none(zone, user, parts)?;
+                self.check_owner_holds_none(zone, user, acquire.owner.as_deref(), parts)?;
             }
             allowance
                 .as_ref()
@@ -76,21 +76,19 @@ impl Machine {
         };
         let mut choice = acquire.clone();
         if let Err(refusal) = check(&acquire.parts) {
-            let one = |part: &Part| {
-                LockSet::one(part.key.clone(), part.mode).with_options_of(&acquire.parts)
-            };
+            let one = |part: &Part| LockSet::one(part.key.clone(), part.mode);
             let is_open = |part: &&Part| check(&one(part)).is_ok();
             let open = acquire.parts.iter().filter(is_open).cloned();
             let open = LockSet::new(open.collect()).ok();
             let open = open.filter(|it| it.count() >= wanted).ok_or(refusal)?;
-            choice.parts = open.with_options_of(&acquire.parts);
+            choice.parts = open;
             // The index of the first lock to try counts all locks that the client named.
             let from = usize::from(from) % acquire.parts.count();
             let before = acquire.parts.iter().take(from).filter(is_open).count();
             choice.any = u8::try_from(before).ok();
         }
         if has_counts {
-            choice.parts = choice.parts.with_count(u8::try_from(wanted).ok());
+            choice.count = u8::try_from(wanted).ok();
         }
         if choice.parts.count() == wanted {
             choice.any = None;
@@ -114,7 +112,7 @@ impl Machine {
                 self.can_take_lock_now(queue_key, ClaimedLock::new(lock, part.mode))
             })
         });
-        let wanted = acquire.parts.wanted_count();
+        let wanted = acquire.wanted_count();
         let chosen = free.take(wanted).map(|(part, _)| Part::clone(part));
         LockSet::new(chosen.collect())
             .ok()

@@ -37,11 +37,13 @@ pub(in crate::machine) enum ClaimPlan {
 }
 
 impl Acquire {
-    /// The same claim for only some of its locks.
+    /// The same claim for the locks that were chosen for it.
     pub(in crate::machine) fn narrowed_to(&self, parts: LockSet) -> Self {
         Self {
-            parts: parts.with_owner(self.parts.owner().cloned()),
+            parts,
             any: None,
+            count: None,
+            search_hash: None,
             ..self.clone()
         }
     }
@@ -66,7 +68,7 @@ impl Machine {
             return Err(Refusal::ZoneClosed);
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
-        self.check_owner_holds_none(zone, claim.user, &acquire.parts)?;
+        self.check_owner_holds_none(zone, claim.user, acquire.owner.as_deref(), &acquire.parts)?;
         for (lock, part) in found.iter().zip(acquire.parts.iter()) {
             lock.map_or(Ok(()), |lock| self.check_sharing_kind(lock, part.mode))?;
         }

@@ -12,9 +12,8 @@ use crate::machine::view::history::explanation::Explanation;
 use crate::machine::view::history::taint_origins::TaintOrigin;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
-use crate::protocol::command::{Command, Write};
+use crate::protocol::command::{Acquire, Command, Write};
 use crate::protocol::lock_event::LockEventKind;
-use crate::protocol::lock_set::LockSet;
 use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
@@ -145,12 +144,12 @@ impl Machine {
     pub(in crate::machine) fn check_value_quota(
         &self,
         zone: ZoneId,
-        parts: &LockSet,
+        claim: &Acquire,
     ) -> Result<(), Refusal> {
-        let Some(value) = parts.value() else {
+        let Some(value) = &claim.value else {
             return Ok(());
         };
-        let mut metadata = self.metadata_or_blank(zone, parts.first().key.as_bytes());
+        let mut metadata = self.metadata_or_blank(zone, claim.parts.first().key.as_bytes());
         metadata.value = (**value).into();
         self.check_metadata_quota(metadata).map(drop)
     }

@@ -47,12 +47,10 @@ impl Machine {
         &self,
         zone: ZoneId,
         user: &[u8],
+        owner: Option<&[u8]>,
         parts: &LockSet,
     ) -> Result<(), Refusal> {
-        let Some(owner) = parts
-            .owner()
-            .and_then(|it| self.owner_named(zone, user, it))
-        else {
+        let Some(owner) = owner.and_then(|it| self.owner_named(zone, user, it)) else {
             return Ok(());
         };
         let keys = parts.iter().map(|part| part.key.as_bytes());

@@ -7,7 +7,7 @@ const NONE: RetryIdentity = RetryIdentity::None;
 
 pub(super) fn with_owner(owner: &'static str, mut operation: Operation) -> Operation {
     if let Operation::Acquire(acquire) = &mut operation {
-        acquire.parts = acquire.parts.clone().with_owner(Some(owner.into()));
+        acquire.owner = Some(owner.into());
     }
     operation
 }

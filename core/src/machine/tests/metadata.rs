@@ -204,9 +204,10 @@ fn a_static_lock_may_have_an_end() {
 fn a_grant_writes_the_value_of_its_claim_in_the_same_entry() {
     let (zone, key) = (ZoneId::new(0), Key::from_path("leader").unwrap());
     let campaign = |value: &'static str| {
-        let parts = LockSet::one(key.clone(), Exclusive).with_value(Some(value.into()));
+        let parts = LockSet::one(key.clone(), Exclusive);
         let claim = Acquire::of(parts, LEASE);
         Operation::Acquire(Acquire {
+            value: Some(value.into()),
             wait_ms: 60_000,
             ..claim
         })

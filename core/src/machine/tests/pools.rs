@@ -14,13 +14,14 @@ pub(super) fn any_of(names: &[&str], count: u8) -> Operation {
     Operation::Acquire(Acquire {
         any: Some(0),
         wait_ms: 60_000,
-        ..Acquire::of(locks.with_count((count != 1).then_some(count)), LEASE)
+        count: (count != 1).then_some(count),
+        ..Acquire::of(locks, LEASE)
     })
 }
 
 pub(super) fn found_by(search: Option<u64>, mut operation: Operation) -> Operation {
     if let Operation::Acquire(claim) = &mut operation {
-        claim.parts = claim.parts.clone().with_search_hash(search);
+        claim.search_hash = search;
     }
     operation
 }

@@ -10,7 +10,9 @@ use alloc::format;
 const NONE: RetryIdentity = RetryIdentity::None;
 
 pub(super) fn edit_taints(key: Key, set: &str, removed: &[&str]) -> Operation {
-    Operation::EditTags(TagEdit::taints(key, tags(set)).removing(removed).unwrap())
+    Operation::EditTags {
+        edit: TagEdit::taints(key, tags(set)).removing(removed).unwrap(),
+    }
 }
 
 fn refused_tickets(events: &[Event]) -> Vec<TicketId> {
@@ -25,10 +27,14 @@ fn an_edit_changes_only_its_names_and_a_retry_gets_the_first_answer() {
         let mut world = World::new();
         world.execute(
             NONE,
-            Operation::EditTags(edit(path("d"), tags("a=x,b=x,c=x"))),
+            Operation::EditTags {
+                edit: edit(path("d"), tags("a=x,b=x,c=x")),
+            },
         );
         let change = edit(path("d"), tags("b=y,d=y")).removing(&["c", "absent"]);
-        let change = Operation::EditTags(change.unwrap());
+        let change = Operation::EditTags {
+            edit: change.unwrap(),
+        };
         let first = world.execute(key(1), change.clone());
         let Answer::TagsEdited { old, new, .. } = &first else {
             panic!("{first:?}");

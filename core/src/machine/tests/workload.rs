@@ -129,7 +129,7 @@ pub(super) fn make_valid(mut operation: Operation) -> Operation {
         let is_plain = !by_permits && acquire.any.is_none();
         acquire.reentrant &= acquire.life == Lifetime::Session && is_plain;
         if !acquire.may_have_value() {
-            acquire.parts = acquire.parts.without_extras();
+            acquire.value = None;
         }
     }
     operation
@@ -197,7 +197,11 @@ impl Workload {
             },
             21 => self.write(a, b, c),
             0..=6 => Operation::Acquire(Acquire {
-                parts: parts(a, c).with_value(has_value.then(|| Bytes::from(vec![c; 3]))),
+                parts: parts(a, c),
+                owner: None,
+                count: None,
+                search_hash: None,
+                value: has_value.then(|| Bytes::from(vec![c; 3])),
                 reentrant: b >> 6 != 0,
                 life: match (c >> 1) % 4 {
                     0 if b % 4 == 3 => Lifetime::Fixed { ms: ttl_ms },
@@ -355,6 +359,10 @@ impl Workload {
             parts = LockSet::one(parts.first().key.clone(), Mode::Null);
         }
         let acquire = Acquire {
+            value: None,
+            owner: None,
+            count: None,
+            search_hash: None,
             parts,
             life: Lifetime::Session,
             wait_ms: u64::from(c % 4) * 20_000,

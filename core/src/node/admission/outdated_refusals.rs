@@ -38,7 +38,7 @@ impl Node {
             Some(RejectReason::Failed(Failure::NoQuorum)) => self.is_sole_voter_starting(),
             Some(_) => false,
             // Below level 5 a claim loses its search, and would then not match its first attempt.
-            None if matches!(&request.ask, ClientRequest::Acquire(it) if it.parts.search_hash().is_some()) => {
+            None if matches!(&request.ask, ClientRequest::Acquire(it) if it.search_hash.is_some()) => {
                 self.machine.level() < Level::VERSION_0_4
             }
             None => matches!(request.ask, ClientRequest::Elsewhere { .. }),

@@ -13,13 +13,15 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::ops::Deref;
 
-/// The modes that a grant is to have from now on, and the proof that the caller has it.
+/// The modes that a grant is to have from now on, and the proof that the caller has it. The Rust
+/// client has its own type of `Locks`.
 #[derive(Clone, Debug, Eq, PartialEq)]
-pub struct Convert {
+pub struct Convert<Locks = LockSet> {
     /// Keys of the grant with their new modes. The grant's first key must be among them. Keys that
     /// are not listed keep their modes.
-    pub parts: LockSet,
+    pub parts: Locks,
     /// The fence of the grant.
     pub fence: Fence,
     /// The session to which it was granted, if any.
@@ -32,10 +34,10 @@ pub struct Convert {
     pub wait_ms: u64,
 }
 
-impl Convert {
+impl<Locks: AsRef<LockSet>> Convert<Locks> {
     /// The change as text for a signature: each lock in quotes, with its new mode.
     pub fn signing_text(&self) -> String {
-        modes_signing_text(&self.parts)
+        modes_signing_text(self.parts.as_ref())
     }
 
     /// The released name of [`Convert::signing_text`], which programs reach through a request.
@@ -47,7 +49,7 @@ impl Convert {
     /// The proof of the grant. Its token belongs to the first of the keys.
     pub fn proof(&self) -> Proof {
         Proof {
-            key: self.parts.first().key.clone(),
+            key: self.parts.as_ref().first().key.clone(),
             fence: self.fence,
             session: self.session,
             token: self.token,
@@ -134,18 +136,12 @@ impl Proof {
     }
 
     /// The proof of a grant, from the token that came with it.
-    pub fn of(grant: &Grant, token: Token) -> Self {
-        Self {
-            key: grant.key().clone(),
-            fence: grant.fence,
-            session: grant.session,
-            token,
-            bound: None,
-        }
+    pub fn of(grant: &impl ProvableGrant, token: Token) -> Self {
+        grant.proof(token)
     }
 
     /// Makes a request to convert this grant.
-    pub fn convert(self, parts: LockSet, wait_ms: u64) -> Convert {
+    pub fn convert<Locks>(self, parts: Locks, wait_ms: u64) -> Convert<Locks> {
         Convert {
             parts,
             fence: self.fence,
@@ -182,6 +178,30 @@ impl Proof {
             bound,
             ..self.clone()
         })
+    }
+}
+
+/// A [`Grant`], that of the Rust client, or a pointer to either.
+pub trait ProvableGrant {
+    /// See [`Proof::of`].
+    fn proof(&self, token: Token) -> Proof;
+}
+
+impl ProvableGrant for Grant {
+    fn proof(&self, token: Token) -> Proof {
+        Proof {
+            key: self.key().clone(),
+            fence: self.fence,
+            session: self.session,
+            token,
+            bound: None,
+        }
+    }
+}
+
+impl<T: Deref<Target: ProvableGrant>> ProvableGrant for T {
+    fn proof(&self, token: Token) -> Proof {
+        (**self).proof(token)
     }
 }
 

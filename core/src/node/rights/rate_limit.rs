@@ -3,7 +3,7 @@
 use super::{Node, RequiredRight, right_for_request};
 use crate::base::ids::ZoneId;
 use crate::config::{Enforcement, UserQuota, Verb, grant_command_hint};
-use crate::node::input::{Admin, ClientRequest};
+use crate::node::input::ClientRequest;
 use crate::node::output::Failure;
 use crate::protocol::command::RetryIdentity;
 use crate::protocol::schema::schema;
@@ -34,8 +34,6 @@ impl ClientRequest {
     pub(in crate::node) fn is_rate_limited(&self) -> bool {
         schema!(counted [match self] {
             Self::Acquire(_) | Self::Convert(_) | Self::Write { .. } => true,
-            // As with `TaintPrefix`, a busy zone must not delay a freeze.
-            Self::Admin(Admin::EditTags(edit)) => edit.key.path_prefix().is_none(),
             Self::Admin(_) | Self::Resume { .. } | Self::Force(_) | Self::Kill(_) | Self::Read(_)
             | Self::Explain { .. } | Self::Watch(_) | Self::Stale(_) | Self::Servers | Self::Me
             | Self::Elsewhere { .. } | Self::ReportFailure { .. } => false,

@@ -142,7 +142,9 @@ fn event_query(lock: &str) -> EventQuery {
 }
 
 fn remove_taint(key: Key) -> ClientRequest {
-    ClientRequest::edit_tags(TagEdit::taints(key, Tags::NONE).removing(&["a"]).unwrap())
+    ClientRequest::EditTags {
+        edit: TagEdit::taints(key, Tags::NONE).removing(&["a"]).unwrap(),
+    }
 }
 
 /// All queries.
@@ -233,7 +235,9 @@ fn grantless_requests(lock: &str) -> [ClientRequest; 11] {
             prefix: Key::for_path_prefix(lock).unwrap(),
             taints: Tags::NONE,
         },
-        ClientRequest::edit_tags(TagEdit::labels(key(), Tags::NONE).removing(&["a"]).unwrap()),
+        ClientRequest::EditTags {
+            edit: TagEdit::labels(key(), Tags::NONE).removing(&["a"]).unwrap(),
+        },
         remove_taint(key()),
         remove_taint(Key::for_path_prefix(lock).unwrap()),
         ClientRequest::Admin(Admin::HandOver { to: None }),
@@ -268,6 +272,10 @@ pub(super) fn samples_with(lock: &str, proof: &Proof, ticket: TicketId) -> Vec<C
     let requests = [
         acquire(lock, 0),
         ClientRequest::Cancel { ticket },
+        ClientRequest::SkipWait {
+            ticket,
+            newer: Fence::new(1),
+        },
         ClientRequest::Withdraw {
             claim: RequestId::new(1),
         },
@@ -334,6 +342,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::SetRateLimit { .. }
         | ClientRequest::RemoveLimit { .. } => (ADMIN, false),
         ClientRequest::Cancel { .. }
+        | ClientRequest::SkipWait { .. }
         | ClientRequest::Withdraw { .. }
         | ClientRequest::OpenSession { .. }
         | ClientRequest::KeepAlive { .. } => (LOCK, false),
@@ -348,7 +357,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         | ClientRequest::DropItem { .. }
         | ClientRequest::DropFailedItem { .. } => (FORCE, true),
         ClientRequest::Kill(_) => (FORCE, false),
-        ClientRequest::Admin(Admin::EditTags(edit)) => match edit.key().path_prefix() {
+        ClientRequest::EditTags { edit } => match edit.key().path_prefix() {
             Some(_) => (FORCE, true),
             None if edit.is_of_taints() => (&READ[1..], true),
             None => (LOCK, true),
@@ -397,7 +406,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        70,
+        72,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {

@@ -46,17 +46,17 @@ impl Acquire {
     }
 
     pub(crate) fn check_count(&self) -> Result<(), &'static str> {
-        if self.any.is_none() && self.parts.has_pool_options() {
+        if self.any.is_none() && self.has_pool_options() {
             return Err("only a claim for any of several locks can have a count");
         }
-        match (1..=self.parts.count()).contains(&self.parts.wanted_count()) {
+        match (1..=self.parts.count()).contains(&self.wanted_count()) {
             true => Ok(()),
             false => Err("the count must be from 1 to the number of locks to choose from"),
         }
     }
 
     pub(crate) fn check_value(&self) -> Result<(), &'static str> {
-        match self.parts.value() {
+        match self.value.as_ref() {
             Some(value) if value.len() > VALUE_BYTES_MAX => Err("the value is too long"),
             Some(value) if value.is_empty() => Err("the value of a claim can't be empty"),
             Some(_) if !self.may_have_value() => Err(
@@ -141,7 +141,7 @@ pub(crate) const fn check_reason(reason: &str) -> Result<(), &'static str> {
 
 impl Acquire {
     pub(super) fn check_owner(&self) -> Result<(), &'static str> {
-        let Some(owner) = self.parts.owner() else {
+        let Some(owner) = self.owner.as_ref() else {
             return Ok(());
         };
         if self.life == Lifetime::Session || self.parts.is_for_item() {

@@ -13,6 +13,7 @@ use crate::protocol::key::Key;
 use crate::protocol::len_to_u64;
 use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::{LockSet, Part};
+use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -184,6 +185,7 @@ macro_rules! structs {
 structs! {
     Cause { by, reason }
     Part { key, mode }
+    TagEdit { key, is_of_taints, set, removed }
     CommandId { node, boot, seq }
 }
 

@@ -3,7 +3,8 @@
 
 use super::CodecError;
 use super::field::{FieldReader, LogField, write_count};
-use crate::protocol::command::{Acquire, Lifetime};
+use crate::protocol::command::{Acquire, Lifetime, claim_options};
+use crate::protocol::is_default;
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::tags::Tags;
 use alloc::vec::Vec;
@@ -18,13 +19,74 @@ const DELAYED: u16 = 17;
 const PRIORITIZED: u16 = 19;
 /// The values of `PLAIN`, and a list of options. Each has a number before its value.
 const OPTIONS: u16 = 22;
+/// The earlier formats can hold the options with lower numbers.
+const FIRST_LISTED_OPTION: u8 = 3;
+
+/// The value of an option, after its number has shown that it is set.
+trait LogOption: LogField {
+    fn write_value(&self, to: &mut Vec<u8>) {
+        self.write_to(to);
+    }
+
+    fn read_value(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        Self::read_from(from)
+    }
+}
+
+impl LogOption for u8 {}
+impl LogOption for u64 {}
+impl LogOption for Tags {}
+
+impl LogOption for bool {
+    fn write_value(&self, _: &mut Vec<u8>) {}
+
+    fn read_value(_: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        Ok(true)
+    }
+}
+
+impl<T: LogField> LogOption for Option<T> {
+    fn write_value(&self, to: &mut Vec<u8>) {
+        self.iter().for_each(|value| value.write_to(to));
+    }
+
+    fn read_value(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        T::read_from(from).map(Some)
+    }
+}
+
+macro_rules! define_option_codec {
+    ($($(#[$doc:meta])* $name:ident: $type:ty, since: $since:tt, log: $log:tt, native: $native:tt, hash: $hash:tt;)*) => {
+        fn option_numbers(claim: &Acquire) -> impl Iterator<Item = u8> {
+            [$((!is_default(&claim.$name)).then_some($log)),*].into_iter().flatten()
+        }
+
+        fn write_options(claim: &Acquire, to: &mut Vec<u8>) {
+            $(if !is_default(&claim.$name) {
+                to.push($log);
+                claim.$name.write_value(to);
+            })*
+        }
+
+        fn read_option(claim: &mut Acquire, from: &mut FieldReader<'_>) -> Result<(), CodecError> {
+            match u8::read_from(from)? {
+                $($log => claim.$name = LogOption::read_value(from)?,)*
+                _ => return Err(CodecError::Body { number: OPTIONS }),
+            }
+            Ok(())
+        }
+    };
+}
+
+claim_options!(define_option_codec);
 
 pub(super) fn write_claim(acquire: &Acquire, to: &mut Vec<u8>) -> u16 {
     acquire.parts.write_to(to);
     acquire.life.write_to(to);
     acquire.holder.write_to(to);
     acquire.wait_ms.write_to(to);
-    if !acquire.tolerates.is_empty() || acquire.any.is_some() || acquire.parts.has_extras() {
+    if option_numbers(acquire).any(|number| number >= FIRST_LISTED_OPTION) {
+        write_count(option_numbers(acquire).count(), to);
         write_options(acquire, to);
         return OPTIONS;
     }
@@ -38,64 +100,6 @@ pub(super) fn write_claim(acquire: &Acquire, to: &mut Vec<u8>) -> u16 {
     }
     acquire.priority.write_to(to);
     PRIORITIZED
-}
-
-fn write_options(acquire: &Acquire, to: &mut Vec<u8>) {
-    let Acquire {
-        reentrant,
-        delay_ms,
-        priority,
-        tolerates,
-        any,
-        ..
-    } = acquire;
-    let is_set = [
-        *reentrant,
-        *delay_ms > 0,
-        *priority > 0,
-        !tolerates.is_empty(),
-        any.is_some(),
-        acquire.parts.value().is_some(),
-        acquire.parts.owner().is_some(),
-        acquire.parts.explicit_count().is_some(),
-        acquire.parts.search_hash().is_some(),
-    ];
-    write_count(is_set.iter().filter(|is_set| **is_set).count(), to);
-    if *reentrant {
-        0_u8.write_to(to);
-    }
-    if *delay_ms > 0 {
-        1_u8.write_to(to);
-        delay_ms.write_to(to);
-    }
-    if *priority > 0 {
-        2_u8.write_to(to);
-        priority.write_to(to);
-    }
-    if !tolerates.is_empty() {
-        3_u8.write_to(to);
-        tolerates.write_to(to);
-    }
-    if let Some(from) = any {
-        4_u8.write_to(to);
-        from.write_to(to);
-    }
-    if let Some(value) = acquire.parts.value() {
-        5_u8.write_to(to);
-        value.write_to(to);
-    }
-    if let Some(owner) = acquire.parts.owner() {
-        6_u8.write_to(to);
-        owner.write_to(to);
-    }
-    if let Some(count) = acquire.parts.explicit_count() {
-        7_u8.write_to(to);
-        count.write_to(to);
-    }
-    if let Some(hash) = acquire.parts.search_hash() {
-        8_u8.write_to(to);
-        hash.write_to(to);
-    }
 }
 
 const fn is_claim_format(number: u16) -> bool {
@@ -127,22 +131,7 @@ pub(super) fn read_claim(number: u16, from: &mut FieldReader<'_>) -> Result<Acqu
     }
     if number == OPTIONS {
         for _ in 0..u64::read_from(from)? {
-            match u8::read_from(from)? {
-                0 => acquire.reentrant = true,
-                1 => acquire.delay_ms = LogField::read_from(from)?,
-                2 => acquire.priority = LogField::read_from(from)?,
-                3 => acquire.tolerates = Tags::read_from(from)?,
-                4 => acquire.any = Some(LogField::read_from(from)?),
-                5 => acquire.parts = acquire.parts.with_value(Some(LogField::read_from(from)?)),
-                6 => acquire.parts = acquire.parts.with_owner(Some(LogField::read_from(from)?)),
-                7 => acquire.parts = acquire.parts.with_count(Some(LogField::read_from(from)?)),
-                8 => {
-                    acquire.parts = acquire
-                        .parts
-                        .with_search_hash(Some(LogField::read_from(from)?))
-                }
-                _ => return Err(CodecError::Body { number }),
-            }
+            read_option(&mut acquire, from)?;
         }
     }
     Ok(acquire)

@@ -16,7 +16,7 @@ macro_rules! parts {
             $(#[$c_doc:meta])* $c:ident { $($(#[$cf_doc:meta])* $cf:ident: $cf_type:ty = $cf_register:tt,)* }
             $(#[$c_meaning:meta])* native: $c_native:ident = $c_number:literal,
             log: $c_log:tt, since: $c_since:ident, check: $c_check:expr,
-            needs: $c_needs:expr, counted: $c_counted:literal;
+            needs: $c_needs:expr, counted: $c_counted:expr;
         )*}
         answers {$(
             $(#[$a_doc:meta])* $a:ident { $($(#[$af_doc:meta])* $af:ident: $af_type:ty = $af_register:tt,)* }
@@ -64,7 +64,7 @@ macro_rules! parts {
             }
             counted {
                 $(ClientRequest::$p { .. } => $p_counted,)*
-                $(ClientRequest::$c { .. } => $c_counted,)*
+                $(ClientRequest::$c { $($cf),* } => { let _ = ($($cf,)*); $c_counted })*
             }
 
             // Arms of a `match` on an `Operation`.

@@ -20,10 +20,9 @@ impl Lab {
         let mut lab = Self(Machine::new());
         for number in 0..count {
             let key = Key::from_path(&device(number)).unwrap();
-            lab.apply(Operation::EditTags(TagEdit::labels(
-                key,
-                tags("kind=android"),
-            )));
+            lab.apply(Operation::EditTags {
+                edit: TagEdit::labels(key, tags("kind=android")),
+            });
         }
         lab
     }
@@ -81,7 +80,9 @@ fn a_search_finds_free_locks_first_whatever_its_start_and_budget() {
         let name = device(number);
         let key = Key::from_path(&name).unwrap();
         let change = match seed % 3 {
-            0 => Operation::EditTags(TagEdit::taints(key, tags("broken=yes"))),
+            0 => Operation::EditTags {
+                edit: TagEdit::taints(key, tags("broken=yes")),
+            },
             _ => Operation::Acquire(Acquire::of(
                 LockSet::one(key, Mode::Exclusive),
                 Lifetime::Static,

@@ -125,8 +125,11 @@ fn owners_stay_with_their_events_and_count_for_the_size_of_a_page() {
     for number in 0..HISTORY_PAGE_MAX {
         let key = Key::from_path(&alloc::format!("{number:01000}")).unwrap();
         let owner = alloc::format!("{number:0128}");
-        let locks = LockSet::one(key, Mode::Exclusive).with_owner(Some(owner.into()));
-        state.apply(Operation::Acquire(Acquire::of(locks, Lifetime::Static)));
+        let locks = LockSet::one(key, Mode::Exclusive);
+        state.apply(Operation::Acquire(Acquire {
+            owner: Some(owner.into()),
+            ..Acquire::of(locks, Lifetime::Static)
+        }));
     }
     for after in [None, Some(EventId::default())] {
         let of = Scope::Locks {

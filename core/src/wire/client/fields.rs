@@ -60,16 +60,12 @@ pub(super) fn put_rows<B: BufMut>(out: &mut B, rows: &[impl Fields], end: u16) {
     }
 }
 
-pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
-    *value == T::default()
-}
-
 macro_rules! put_field {
     ($out:ident, $field:ident : ($register:ident)) => {
         let _ = $field;
     };
     ($out:ident, $field:ident : [$register:ident]) => {
-        if !$crate::wire::client::fields::is_default($field) {
+        if !$crate::protocol::is_default($field) {
             $crate::wire::client::fields::Field::put($field, $out, n::$register);
         }
     };

@@ -7,10 +7,29 @@ use crate::base::ids::SessionId;
 use crate::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
 use crate::base::token::{Bound, PrivateKey, PublicKey};
 use crate::node::input::{ClientRequest, claim_signing_text};
-use crate::protocol::command::{Acquire, Lifetime};
+use crate::protocol::command::{Acquire, Lifetime, claim_options};
+use crate::protocol::is_default;
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
-use bytes::{BufMut, Bytes};
+use bytes::BufMut;
+
+macro_rules! define_option_codec {
+    ($($(#[$doc:meta])* $name:ident: $type:ty, since: $since:tt, log: $log:tt, native: [$($register:ident)?], hash: $hash:tt;)*) => {
+        /// Writes the options whose registers are `selected`.
+        fn put_options<B: BufMut>(out: &mut B, claim: &Acquire, selected: impl Fn(u16) -> bool) {
+            $($(if selected(n::$register) && !is_default(&claim.$name) {
+                claim.$name.put(out, n::$register);
+            })?)*
+        }
+
+        fn read_options(registers: &Registers, claim: &mut Acquire) -> Result<(), RegisterError> {
+            $($(claim.$name = Field::get_optional(registers, n::$register)?.unwrap_or_default();)?)*
+            Ok(())
+        }
+    };
+}
+
+claim_options!(define_option_codec);
 
 fn read_lifetime(registers: &Registers) -> Result<Lifetime, RegisterError> {
     let session = Option::<SessionId>::get(registers, n::SESSION_ID)?;
@@ -43,75 +62,50 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
         }
         _ => 0,
     };
-    let parts = LockSet::get(registers, n::ADD_KEY)?.with_value(Field::get(registers, n::VALUE)?);
-    let count = match execute {
-        n::SET_COUNTED_LOCKS => Some(Field::get(registers, n::LOCK_COUNT)?),
-        _ if registers.int(n::LOCK_COUNT).is_some() => {
-            return Err(bad_value(
-                n::LOCK_COUNT,
-                "only SET_COUNTED_LOCKS takes a count",
-            ));
-        }
-        _ => None,
-    };
-    Ok(Acquire {
-        parts: parts
-            .with_owner(read_owner(registers, execute)?)
-            .with_count(count),
-        life,
-        wait_ms,
-        holder: Field::get(registers, n::HOLDER)?,
-        reentrant: Field::get(registers, n::REENTRANT)?,
-        delay_ms: registers.int(n::LOCK_DELAY_MS).unwrap_or_default(),
-        priority: Field::get_optional(registers, n::PRIORITY)?.unwrap_or_default(),
-        tolerates: Field::get_optional(registers, n::TOLERATES)?.unwrap_or_default(),
-        any: Field::get(registers, n::ANY)?,
-    })
-}
-
-/// A claim with an owner or a count has its own command, since earlier servers would skip the register.
-fn read_owner(registers: &Registers, execute: u16) -> Result<Option<Bytes>, RegisterError> {
-    let is_counted_with_owner =
-        execute == n::SET_COUNTED_LOCKS && registers.text(n::OWNER).is_some();
-    if execute != n::SET_OWNED_LOCK && !is_counted_with_owner {
-        return match registers.text(n::OWNER) {
-            Some(_) => Err(bad_value(n::OWNER, "only SET_OWNED_LOCK takes an owner")),
-            None => Ok(None),
-        };
+    let mut claim = Acquire::of(LockSet::get(registers, n::ADD_KEY)?, life);
+    claim.wait_ms = wait_ms;
+    claim.holder = Field::get(registers, n::HOLDER)?;
+    read_options(registers, &mut claim)?;
+    if execute == n::SET_OWNED_LOCK {
+        claim.owner.get_or_insert_default(); // a text that is not set is empty
     }
-    if Option::<PublicKey>::get(registers, n::UNLOCK_PUBLIC_KEY)?.is_some() {
+    check_command_suits(&claim, execute)?;
+    if claim.owner.is_some() && PublicKey::get_optional(registers, n::UNLOCK_PUBLIC_KEY)?.is_some()
+    {
         let reason = "an owner would bypass the signature of this key";
         return Err(bad_value(n::UNLOCK_PUBLIC_KEY, reason));
     }
-    Field::get(registers, n::OWNER).map(Some)
+    Ok(claim)
 }
 
-pub(super) fn put_acquire<B: BufMut>(out: &mut B, acquire: &Acquire) -> u16 {
-    let Acquire {
-        parts,
-        life,
-        wait_ms,
-        holder,
-        reentrant,
-        delay_ms,
-        priority,
-        tolerates,
-        any,
-    } = acquire;
-    parts.put(out, n::ADD_KEY);
-    parts.value().cloned().put(out, n::VALUE);
-    life.put(out, n::LIFE);
+/// A claim with an owner or a count has its own command, since earlier servers would skip the register.
+fn check_command_suits(claim: &Acquire, execute: u16) -> Result<(), RegisterError> {
+    if execute == n::SET_COUNTED_LOCKS {
+        claim.count.map(drop).ok_or(missing_register(n::LOCK_COUNT))
+    } else if claim.count.is_some() {
+        let reason = "only SET_COUNTED_LOCKS takes a count";
+        Err(bad_value(n::LOCK_COUNT, reason))
+    } else if claim.owner.is_some() && execute != n::SET_OWNED_LOCK {
+        Err(bad_value(n::OWNER, "only SET_OWNED_LOCK takes an owner"))
+    } else {
+        Ok(())
+    }
+}
+
+/// Servers take the registers in any order. This one is that of the golden vectors.
+pub(super) fn put_acquire<B: BufMut>(out: &mut B, claim: &Acquire) -> u16 {
+    let is_last = |register| matches!(register, n::OWNER | n::LOCK_COUNT);
+    let holder = &claim.holder;
+    let wait_ms = &claim.wait_ms;
+    claim.parts.put(out, n::ADD_KEY);
+    put_options(out, claim, |it| it == n::VALUE);
+    claim.life.put(out, n::LIFE);
     put_field!(out, holder: [HOLDER]);
-    put_field!(out, reentrant: [REENTRANT]);
-    put_field!(out, delay_ms: [LOCK_DELAY_MS]);
-    put_field!(out, priority: [PRIORITY]);
-    put_field!(out, tolerates: [TOLERATES]);
-    any.put(out, n::ANY);
+    put_options(out, claim, |it| it != n::VALUE && !is_last(it));
     put_field!(out, wait_ms: [LOCK_WAIT_TIMEOUT_MS]);
-    parts.owner().cloned().put(out, n::OWNER);
-    parts.explicit_count().put(out, n::LOCK_COUNT);
-    match parts.owner() {
-        _ if parts.explicit_count().is_some() => n::SET_COUNTED_LOCKS,
+    put_options(out, claim, is_last);
+    match claim.owner {
+        _ if claim.count.is_some() => n::SET_COUNTED_LOCKS,
         Some(_) => n::SET_OWNED_LOCK,
         None if *wait_ms == 0 => n::SET_LOCK,
         None => n::SET_LOCK_WAIT,

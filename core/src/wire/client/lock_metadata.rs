@@ -32,6 +32,16 @@ fields! {
     }
 }
 
+impl Field for TagEdit {
+    fn put<B: BufMut>(&self, out: &mut B, _: u16) {
+        self.put_fields(out);
+    }
+
+    fn get_optional(from: &Registers, _: u16) -> Result<Option<Self>, RegisterError> {
+        Self::get_fields(from).map(Some)
+    }
+}
+
 fields! {
     PoolSearch {
         prefix: [KEY_PREFIX]

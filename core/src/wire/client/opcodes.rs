@@ -337,12 +337,8 @@ schema! { numbers [commands!] {
     FIND_OWNED = 0x7049 Execute,
     /// Takes `LOCK_COUNT` of several locks. It waits for `LOCK_WAIT_TIMEOUT_MS`, if that is set.
     SET_COUNTED_LOCKS = 0x704e Execute,
-    /// Sets and removes labels or taints by name.
-    EDIT_TAGS = 0x704f Execute,
     /// Finds the holder and the lock of a fence.
     FIND_HOLDER = 0x7050 Execute,
-    /// Like `CANCEL`, but the history records the wait as skipped for the run with the number in `FENCE`.
-    SKIP_WAIT = 0x7051 Execute,
 
     /// Name of the holder, for people.
     HOLDER = 0x8000 Register,

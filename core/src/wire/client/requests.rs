@@ -11,7 +11,7 @@ use crate::base::ids::{RequestId, RequestSeq, SessionId, TraceId, ZoneId};
 use crate::base::limits::{ATTEMPTS_DEFAULT, PAGE_MAX, TTL_MS_DEFAULT};
 use crate::base::token::PublicKey;
 use crate::config::{Principal, SharedConfig};
-use crate::node::input::{Admin, ClientRequest, Convert, Query, Request, RequestTiming, Verify};
+use crate::node::input::{ClientRequest, Convert, Query, Request, RequestTiming, Verify};
 use crate::protocol::command::{Force, Kill, RetryIdentity};
 use crate::protocol::schema::schema;
 use crate::query::{ItemQuery, LimitQuery, Listing, Paging};
@@ -31,7 +31,6 @@ schema! { native_asks [messages!] {
         REVOKE Force(Force { key, fence, after_ms: Some(after_ms), cause })
             = key:LOCK_NAME fence:FENCE after_ms:{LOCK_WAIT_TIMEOUT_MS or 0} cause:REASON;
         KILL_SESSION Kill(Kill { session, cause }) = session:OTHER_SESSION HARD cause:REASON;
-        SKIP_WAIT Admin(Admin::SkipWait { ticket, newer }) = ticket:TICKET newer:FENCE;
         SERVERS Servers {} = ;
         // `ClientConnection::authenticate` writes the API key with it.
         AUTHENTICATE Me {} = ;
@@ -59,10 +58,6 @@ schema! { native_asks [messages!] {
         ClientRequest::Watch(watch) => put_watch(out, watch),
         // The zone was written before.
         ClientRequest::Elsewhere { ask, .. } => put_operation(out, ask),
-        ClientRequest::Admin(Admin::EditTags(edit)) => {
-            edit.put_fields(out);
-            n::EDIT_TAGS
-        }
         // Servers refuse this command, because operators use HTTP.
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
@@ -70,7 +65,6 @@ schema! { native_asks [messages!] {
         n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS => {
             ClientRequest::Acquire(read_acquire(registers, execute)?)
         }
-        n::EDIT_TAGS => ClientRequest::edit_tags(Fields::get_fields(registers)?),
         n::LIST if registers.int(n::POOL_SEED).is_some() => {
             Query::Pool(Box::new(Fields::get_fields(registers)?)).into_request(registers.flag(n::STALE)?)
         }

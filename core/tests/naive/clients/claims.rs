@@ -61,11 +61,11 @@ impl Clients {
             .get(usize::from(claim.owner))
             .filter(|_| may_have_owner);
         let claim = Acquire {
-            parts: LockSet::new(parts)
-                .expect("a claim")
-                .with_owner(owner.map(|it| Bytes::from(*it)))
-                .with_count(claim.count.filter(|_| any.is_some()))
-                .with_search_hash(claim.search.filter(|_| any.is_some())),
+            parts: LockSet::new(parts).expect("a claim"),
+            owner: owner.map(|it| Bytes::from(*it)),
+            count: claim.count.filter(|_| any.is_some()),
+            search_hash: claim.search.filter(|_| any.is_some()),
+            value: None,
             life,
             wait_ms: wait_of(claim.wait),
             holder: Bytes::from(format!("holder {}", self.command_ids + 1)),
@@ -78,14 +78,14 @@ impl Clients {
         command(zone, client, Operation::Acquire(claim))
     }
 
-    /// The locks of a claim for any, as its retry names them.
-    pub(super) fn changed_pool(&self, first: &LockSet, change: PoolChange) -> LockSet {
+    /// Changes a claim for any before its retry.
+    pub(super) fn change_pool(&self, claim: &mut Acquire, change: PoolChange) {
         match change {
-            PoolChange::Search(hash) => first.clone().with_search_hash(hash),
-            PoolChange::Count(count) => first.clone().with_count(Some(count)),
+            PoolChange::Search(hash) => claim.search_hash = hash,
+            PoolChange::Count(count) => claim.count = Some(count),
             PoolChange::Candidates => {
-                let all = LockSet::alike(self.known.keys.clone(), first.first().mode);
-                all.expect("different locks").with_options_of(first)
+                let all = LockSet::alike(self.known.keys.clone(), claim.parts.first().mode);
+                claim.parts = all.expect("different locks");
             }
         }
     }

@@ -137,8 +137,11 @@ fn invalid_sharing(key: Key, kind: u8) -> Operation {
             ttl_ms: Some(LEASE_MS_MAX + 1),
         },
         _ => {
-            let parts = LockSet::one(key, Mode::Exclusive).with_search_hash(Some(1));
-            Operation::Acquire(Acquire::of(parts, Lifetime::Static))
+            let parts = LockSet::one(key, Mode::Exclusive);
+            Operation::Acquire(Acquire {
+                search_hash: Some(1),
+                ..Acquire::of(parts, Lifetime::Static)
+            })
         }
     }
 }

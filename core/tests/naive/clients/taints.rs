@@ -79,7 +79,9 @@ impl Clients {
         Some(self.command_from(
             &spec.sender,
             zone,
-            Operation::EditTags(edit.expect("names")),
+            Operation::EditTags {
+                edit: edit.expect("names"),
+            },
         ))
     }
 

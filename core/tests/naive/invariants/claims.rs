@@ -14,7 +14,7 @@ impl Ledger {
     /// that it does not tolerate.
     pub(super) fn check_grant_matches_claim(&self, claim: &Acquire, grant: &Grant) -> Checked {
         let details = || format!("{grant:?} of {claim:?}");
-        let count = claim.any.map(|_| claim.parts.wanted_count());
+        let count = claim.any.map(|_| claim.wanted_count());
         // A re-entrant claim may get more locks, which its session had already.
         let whole = grant.entered > 1 || is_complete_grant(&claim.parts, count, &grant.parts);
         ensure(whole, "all or nothing, or one of many", details)?;
@@ -29,7 +29,7 @@ impl Ledger {
     /// ones that its owner holds.
     pub(super) fn candidates(&self, zone: ZoneId, claim: &Acquire) -> Option<LockSet> {
         let drops_owned = claim.any.is_some() && self.level >= Level::VERSION_0_4;
-        let owner = claim.parts.owner().filter(|_| drops_owned);
+        let owner = claim.owner.as_ref().filter(|_| drops_owned);
         let is_owned = |part: &Part| {
             let mut live = self
                 .held
@@ -50,7 +50,7 @@ impl Ledger {
         let open: Vec<Part> = candidates.iter().filter(tolerated).cloned().collect();
         let needed = claim
             .any
-            .map_or(claim.parts.count(), |_| claim.parts.wanted_count());
+            .map_or(claim.parts.count(), |_| claim.wanted_count());
         LockSet::new(open).ok().filter(|it| it.count() >= needed)
     }
 }

@@ -76,7 +76,7 @@ impl Ledger {
         if let (Operation::Acquire(claim), Answer::Granted(grant)) = (&mut operation, answer)
             && grant.replayed
         {
-            claim.parts = claim.parts.clone().with_search_hash(None);
+            claim.search_hash = None;
         }
         self.requests.push(Request {
             zone: command.zone,

@@ -172,7 +172,7 @@ impl Ledger {
         self.check_grant_matches_claim(claim, grant)?;
         self.on_grant(
             session_of(command.client),
-            claim.parts.owner().cloned(),
+            claim.owner.clone(),
             claim.life,
             grant,
         )
@@ -302,8 +302,8 @@ impl Ledger {
         let waiting = WaitingClaim {
             zone: command.zone,
             id: ticket,
-            count: claim.map_or(1, |it| it.parts.wanted_count()),
-            owner: claim.and_then(|it| it.parts.owner().cloned()),
+            count: claim.map_or(1, |it| it.wanted_count()),
+            owner: claim.and_then(|it| it.owner.clone()),
             any_of: any.then(|| requested.clone()),
             has_met_taint: requested.count() > parts.count(),
             parts,

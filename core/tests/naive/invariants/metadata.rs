@@ -46,7 +46,7 @@ impl Ledger {
             .map_or(0, |metadata| metadata.version.get());
         let knew = write.expect.is_none_or(|seen| seen.get() == was);
         ensure(knew, "no writer undoes what it has not seen", details)?;
-        if let (Operation::EditTags(edit), Answer::TagsEdited { old, new, .. }) =
+        if let (Operation::EditTags { edit }, Answer::TagsEdited { old, new, .. }) =
             (&command.operation, answer)
         {
             let is_exact = *old == tags_before(edit, metadata.as_ref())

@@ -17,13 +17,13 @@ impl Zone {
             let mut refusals = self.taint_refusals(&claim.tolerates, &part.key);
             if self.count_of(claim).is_some() {
                 let one = LockSet::one(part.key.clone(), part.mode);
-                refusals.extend(self.owned_refusals_at(claim.parts.owner(), &one, None));
+                refusals.extend(self.owned_refusals_at(claim.owner.as_ref(), &one, None));
             }
             open.extend(refusals.is_empty().then(|| part.clone()));
             reasons.extend(refusals);
         }
         let needed = match claim.any {
-            Some(_) => claim.parts.wanted_count(),
+            Some(_) => claim.wanted_count(),
             None => claim.parts.count(),
         };
         if open.len() < needed {
@@ -35,7 +35,7 @@ impl Zone {
     /// From level 5 on, every claim for any has a count.
     pub(super) fn count_of(&self, claim: &Acquire) -> Option<usize> {
         let has_count = claim.any.is_some() && self.level >= Level::VERSION_0_4;
-        has_count.then(|| claim.parts.wanted_count())
+        has_count.then(|| claim.wanted_count())
     }
 
     /// Keeps what a claim tolerates, and the locks that it has left out for their taints.
@@ -115,6 +115,6 @@ pub(super) fn first_choice(claim: &Acquire, open: &LockSet) -> Option<Key> {
         .parts
         .iter()
         .nth(nth)
-        .filter(|_| open.count() > claim.parts.wanted_count());
+        .filter(|_| open.count() > claim.wanted_count());
     first.map(|part| part.key.clone())
 }

@@ -413,7 +413,7 @@ fn ticket(
         life: claim.life,
         session,
         holder: claim.holder.clone(),
-        owner: claim.parts.owner().cloned(),
+        owner: claim.owner.clone(),
         since: now,
         queued_at: now,
         until: now + claim.wait_ms * MS,

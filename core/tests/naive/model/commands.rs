@@ -94,7 +94,7 @@ impl Zone {
                 self.review_taints(now, limits, seen, emitted);
                 answer
             }
-            Operation::EditTags(edit) => {
+            Operation::EditTags { edit } => {
                 let answer = self.edit_tags(edit, &command.principal, limits, reported);
                 self.review_taints(now, limits, seen, emitted);
                 answer
@@ -433,7 +433,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         }
         Operation::Kill(kill) => is_valid_cause(&kill.cause),
         Operation::Write(write) => is_valid_write(write),
-        Operation::EditTags(edit) => is_valid_edit(edit),
+        Operation::EditTags { edit } => is_valid_edit(edit),
         Operation::TaintPrefix { prefix, .. } => prefix.path_prefix().is_some(),
         // Servers send these without a client.
         Operation::Detach { .. }
@@ -480,8 +480,8 @@ fn is_valid_claim(claim: &Acquire, client: RetryIdentity) -> bool {
     let times = claim.wait_ms <= WAIT_MS_MAX && claim.delay_ms <= LOCK_DELAY_MS_MAX;
     let named = claim.priority <= PRIORITY_MAX && claim.holder.len() <= HOLDER_BYTES_MAX;
     let count = match claim.any {
-        Some(_) => (1..=claim.parts.count()).contains(&claim.parts.wanted_count()),
-        None => claim.parts.wanted_count() == 1 && claim.parts.search_hash().is_none(),
+        Some(_) => (1..=claim.parts.count()).contains(&claim.wanted_count()),
+        None => claim.wanted_count() == 1 && claim.search_hash.is_none(),
     };
     modes && one && count && life && times && named
 }
@@ -548,7 +548,7 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         }
         Operation::Resize { capacity, .. } => *capacity += 1,
         Operation::Write(write) => write.value = Some(Bytes::from_static(b"other")),
-        Operation::EditTags(edit) => {
+        Operation::EditTags { edit } => {
             let other = Tags::from_text(r#"{old="other"}"#).expect("a label");
             *edit = TagEdit::labels(keys[0].clone(), other);
         }

@@ -273,12 +273,13 @@ pub(crate) fn is_retry_of(first: &Operation, again: &Operation) -> bool {
         && first.any.is_some()
         && again.any.is_some()
         && modes_of(first) == modes_of(again)
-        && first.parts.owner() == again.parts.owner()
-        && first.parts.wanted_count() == again.parts.wanted_count()
-        && [None, again.parts.search_hash()].contains(&first.parts.search_hash())
+        && first.wanted_count() == again.wanted_count()
+        && [None, again.search_hash].contains(&first.search_hash)
     {
         again.parts.clone_from(&first.parts);
         again.any = first.any;
+        again.count = first.count;
+        again.search_hash = first.search_hash;
     }
     first == again
 }

@@ -41,7 +41,7 @@ pub(crate) fn named_taints_among(taints: &Tags, named_before: &Tags, named_now: 
 /// The taints that an operation sets by name.
 pub(crate) fn taints_named_by(operation: &Operation) -> Tags {
     match operation {
-        Operation::EditTags(edit) if edit.is_of_taints() => edit.set().clone(),
+        Operation::EditTags { edit } if edit.is_of_taints() => edit.set().clone(),
         _ => Tags::NONE,
     }
 }
@@ -49,7 +49,7 @@ pub(crate) fn taints_named_by(operation: &Operation) -> Tags {
 /// What an operation has written, by its answer.
 pub(crate) fn answered_write(operation: &Operation, answer: &Answer) -> Option<Write> {
     match (operation, answer) {
-        (Operation::EditTags(edit), Answer::TagsEdited { new, .. }) => {
+        (Operation::EditTags { edit }, Answer::TagsEdited { new, .. }) => {
             Some(write_of_set(edit, new))
         }
         (_, Answer::Written { .. }) => write_of(operation),
@@ -100,7 +100,7 @@ impl Zone {
         let Some(new) = tags_after(edit, &old) else {
             return Answer::Refused(Refusal::Quota { what: Table::Tags });
         };
-        let named = taints_named_by(&Operation::EditTags(edit.clone()));
+        let named = taints_named_by(&Operation::EditTags { edit: edit.clone() });
         match self.write(&write_of_set(edit, &new), &named, user, limits, reported) {
             Answer::Written { version } => Answer::TagsEdited { version, old, new },
             refused => refused,

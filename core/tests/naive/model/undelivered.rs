@@ -26,7 +26,7 @@ impl Zone {
     pub(super) fn record_immediate_delivery(&mut self, command: &Command, fence: Fence) {
         if let Operation::Acquire(claim) = &command.operation
             && command.client != RetryIdentity::None
-            && claim.parts.owner().is_none()
+            && claim.owner.is_none()
         {
             self.record_delivery(claim.life, fence, vec![command.command_id]);
         }

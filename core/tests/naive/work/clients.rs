@@ -383,7 +383,9 @@ fn write_taints(dice: &mut Dice, machine: &Machine) -> Operation {
     if dice.one_in(3) {
         let removed = taints.is_empty().then_some("down");
         let edit = TagEdit::taints(key, taints).removing(removed.as_slice());
-        return Operation::EditTags(edit.expect("a name"));
+        return Operation::EditTags {
+            edit: edit.expect("a name"),
+        };
     }
     if key.path_prefix().is_some() {
         return Operation::TaintPrefix {

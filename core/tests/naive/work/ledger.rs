@@ -179,7 +179,10 @@ impl Ledger {
             (Operation::Adopt { fence, .. }, Answer::Granted(grant)) => {
                 self.adopt(*fence, grant.fence)?;
             }
-            (Operation::Write(_) | Operation::TaintPrefix { .. } | Operation::EditTags(_), _) => {
+            (
+                Operation::Write(_) | Operation::TaintPrefix { .. } | Operation::EditTags { .. },
+                _,
+            ) => {
                 let write = answered_write(operation, answer).expect("it writes");
                 let has_taint = write.taints.as_ref().is_some_and(|it| !it.is_empty());
                 self.on_taints_written(&write.key, has_taint);

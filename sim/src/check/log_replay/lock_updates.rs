@@ -25,7 +25,7 @@ impl LogReplay {
                 let slot = self.applied_slot().next();
                 self.metadata.record(slot, command.zone, prefix, *version);
             }
-            (Answer::TagsEdited { version, old, new }, Operation::EditTags(edit)) => {
+            (Answer::TagsEdited { version, old, new }, Operation::EditTags { edit }) => {
                 let slot = self.applied_slot().next();
                 self.metadata
                     .record(slot, command.zone, edit.key(), *version);

@@ -34,7 +34,7 @@ impl Owner {
         Some(Self {
             zone: command.zone,
             user: command.principal.clone(),
-            name: acquire.parts.owner()?.clone(),
+            name: acquire.owner.as_ref()?.clone(),
         })
     }
 }
@@ -62,7 +62,7 @@ impl OwnerLedger {
     }
 
     pub(super) fn on_waiter_refused(&mut self, claim: &PendingClaim, by: &[Blocker]) {
-        if claim.candidates.len() > claim.parts.wanted_count() {
+        if claim.candidates.len() > claim.wanted_count() {
             self.refused_choices
                 .extend(by.first().map(|it| (it.fence, claim.clone())));
         }

@@ -10,10 +10,9 @@ use tenure_core::base::ids::RequestId;
 use tenure_core::base::limits::LEASE_MS_MAX;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Acquire, Command, Lifetime, Operation, RetryIdentity};
-use tenure_core::protocol::lock_set::LockSet;
 
 /// The first claim for a pool under each key.
-pub(super) type ClaimsByKey = BTreeMap<RequestId, LockSet>;
+pub(super) type ClaimsByKey = BTreeMap<RequestId, Acquire>;
 
 impl LogReplay {
     /// Clients use a key for another request only after its claim for a pool was granted.
@@ -25,16 +24,19 @@ impl LogReplay {
         marks: &mut Marks,
     ) {
         let mut is_reused = false;
-        if let Operation::Acquire(Acquire { parts, .. }) = &command.operation
+        if let Operation::Acquire(claim) = &command.operation
             && let RetryIdentity::Key(id) = command.client
-            && parts.search_hash().is_some()
+            && claim.search_hash.is_some()
             && *answer != Answer::Refused(Refusal::Outdated)
         {
-            let first = self.pool_claims.entry(id).or_insert_with(|| parts.clone());
-            is_reused = first.search_hash() != parts.search_hash()
-                || first.wanted_count() != parts.wanted_count();
+            let first = self.pool_claims.entry(id).or_insert_with(|| claim.clone());
+            is_reused = first.search_hash != claim.search_hash
+                || first.wanted_count() != claim.wanted_count();
             marks.hit_if(is_reused, Mark::KeyReused);
-            marks.hit_if(!is_reused && first != parts, Mark::RetryWithOtherCandidates);
+            marks.hit_if(
+                !is_reused && first.parts != claim.parts,
+                Mark::RetryWithOtherCandidates,
+            );
         }
         errors.check(
             is_reused == (*answer == Answer::Refused(Refusal::RequestIdReused)),
@@ -50,7 +52,7 @@ impl LogReplay {
         };
         let mut open = self.unowned_candidates(command);
         open.retain(|it| self.taints.admit(command.zone, &it.key, &claim.tolerates));
-        open.len() >= claim.parts.wanted_count()
+        open.len() >= claim.wanted_count()
     }
 
     /// Call this before the grant of the claim is recorded.
@@ -63,7 +65,7 @@ impl LogReplay {
         let skips =
             claim.any.is_some() && self.unowned_candidates(command).len() < claim.parts.count();
         marks.hit_if(skips, Mark::OwnedCandidateSkipped);
-        marks.hit_if(claim.parts.wanted_count() > 1, Mark::CountGranted);
+        marks.hit_if(claim.wanted_count() > 1, Mark::CountGranted);
         let is_long = matches!(
             claim.life,
             Lifetime::Lease {

@@ -166,7 +166,7 @@ impl LogReplay {
                 .acquire()
                 .is_some_and(|it| !self.are_taints_tolerated(claim.command.zone, it));
             marks.hit_if(
-                is_set_aside && claim.parts.wanted_count() > 1,
+                is_set_aside && claim.wanted_count() > 1,
                 Mark::CountSetAside,
             );
         } else if let Some(claim) = self.taints.claims.get_mut(&ticket)
@@ -295,7 +295,7 @@ impl LogReplay {
             .candidates_certain_to_be_queued(claim)
             .into_iter()
             .filter(is_free);
-        free.count() >= claim.parts.wanted_count()
+        free.count() >= claim.wanted_count()
     }
 
     /// A claim for any drops a lock that is shared by permits when it returns, or has no room.
@@ -341,7 +341,7 @@ impl LogReplay {
                     .parts
                     .iter()
                     .filter(|part| taints.admit(zone, part, acquire));
-                open.count() >= acquire.parts.wanted_count()
+                open.count() >= acquire.wanted_count()
             }
             None => taints.admit_to_all_locks(zone, acquire),
         }

@@ -78,8 +78,12 @@ impl Client {
     async fn keep_booking(&mut self) -> Option<()> {
         const PROPERTY: &str = "a booking outlasts moves and restores";
         let key = lock_key("booked");
-        let parts = LockSet::one(key.clone(), Mode::Exclusive).with_owner(Some(OWNER));
-        let fence = self.claim_now(parts).await?.grant()?.0.fence;
+        let parts = LockSet::one(key.clone(), Mode::Exclusive);
+        let booking = ClientRequest::Acquire(Acquire {
+            owner: Some(OWNER),
+            ..Acquire::of(parts, LONG_LEASE)
+        });
+        let fence = self.send(self.new_key(), booking).await?.grant()?.0.fence;
         let since = self.sim.now();
         let origin = self.answering_cluster();
         loop {
@@ -149,7 +153,9 @@ impl Client {
             prefix: prefix.clone(),
             taints: one_taint("night"),
         };
-        let set = |name| ClientRequest::edit_tags(TagEdit::taints(prefix.clone(), one_taint(name)));
+        let set = |name| ClientRequest::EditTags {
+            edit: TagEdit::taints(prefix.clone(), one_taint(name)),
+        };
         self.send(self.new_key(), write).await?;
         self.send(self.new_key(), set("freeze")).await?;
         let since = self.sim.now();

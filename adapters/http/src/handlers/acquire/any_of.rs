@@ -15,14 +15,18 @@ use tenure_core::query::{LockView, PoolSearch, Selector};
 /// The locks of a claim.
 pub(crate) struct Candidates {
     pub(crate) locks: LockSet,
+    pub(crate) search_hash: Option<u64>,
     /// Those that a search has found tainted. The lock after each would get its turns too.
     tainted: Vec<Key>,
 }
 
 impl From<LockSet> for Candidates {
     fn from(locks: LockSet) -> Self {
-        let tainted = Vec::new();
-        Self { locks, tainted }
+        Self {
+            locks,
+            search_hash: None,
+            tainted: Vec::new(),
+        }
     }
 }
 
@@ -65,7 +69,8 @@ pub(crate) async fn find_candidate_locks(
     let locks = locks.map_err(|_| Problem::not_found(detail))?;
     let tainted = found.into_iter().filter(|it| it.card.is_some());
     Ok(Candidates {
-        locks: locks.with_search_hash(Some(search_hash(&search))),
+        locks,
+        search_hash: Some(search_hash(&search)),
         tainted: tainted.map(|it| it.key).collect(),
     })
 }

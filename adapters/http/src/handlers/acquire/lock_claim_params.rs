@@ -90,15 +90,11 @@ impl ClaimParams {
         Ok(Acquire {
             life,
             any: any_of::first_candidate_index(context, &self, &candidates)?,
-            parts: candidates
-                .locks
-                .with_count(self.lock_count.filter(|count| *count != 1))
-                .with_value(
-                    self.claim_value
-                        .filter(|it| !it.is_empty())
-                        .map(Bytes::from),
-                )
-                .with_owner(self.owner.map(Bytes::from)),
+            parts: candidates.locks,
+            search_hash: candidates.search_hash,
+            count: self.lock_count.filter(|count| *count != 1),
+            value: value.cloned().map(Bytes::from),
+            owner: self.owner.map(Bytes::from),
             wait_ms: self.wait.map_or(0, ParsedDuration::as_ms),
             holder: Bytes::from(self.holder.unwrap_or_else(unnamed)),
             reentrant,

@@ -129,7 +129,7 @@ async fn submit_edit(
     let edit = edit.map_err(|error| Problem::bad_value("remove", error.to_string()))?;
     let client = context.idempotency_identity()?;
     let decided = context
-        .submit_change(client, ClientRequest::edit_tags(edit))
+        .submit_change(client, ClientRequest::EditTags { edit })
         .await?;
     respond!(decided, Answer::TagsEdited { version, old, new } => EditedBody::of(&key, version, &old, &new))
 }

@@ -14,9 +14,7 @@ use tenure_core::base::limits::DISMISSALS_MAX;
 use tenure_core::config::{Access, Change};
 use tenure_core::machine::OldTokenCount;
 use tenure_core::node::NodeLimits;
-use tenure_core::node::input::{
-    Admin, ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget,
-};
+use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{
@@ -95,7 +93,9 @@ fn a_taint_refuses_a_long_queue_in_short_rounds() {
     assert_eq!(rig.machine().tickets_len(), SIZE.waiters);
     let waiters = Vec::from_iter((1..rig.next_conn()).map(tag_of));
     let freeze = TagEdit::taints(key("a"), Tags::from_text("a=b").expect("they are tags"));
-    rig.fill(1, |_| ClientRequest::edit_tags(freeze.clone()));
+    rig.fill(1, |_| ClientRequest::EditTags {
+        edit: freeze.clone(),
+    });
     rig.check("fill and refuse a long queue", Sliced, 1);
     for reply in rig.replies_to(&waiters) {
         let is_tainted = matches!(answer(&reply), Answer::Refused(Refusal::Tainted { .. }));
@@ -314,10 +314,13 @@ impl Sender<'_> {
         let key = |n| Key::from_path(&format!("owned/{count}/{n}")).expect("it is a name");
         let owner = || Bytes::from_static(b"ann");
         let held = self.request("acquire for an owner", |n| {
-            claim_of(
-                LockSet::one(key(n), Mode::Exclusive).with_owner(Some(owner())),
-                0,
-            )
+            ClientRequest::Acquire(Acquire {
+                owner: Some(owner()),
+                ..Acquire::of(
+                    LockSet::one(key(n), Mode::Exclusive),
+                    Lifetime::Lease { ttl_ms: 3_600_000 },
+                )
+            })
         });
         self.request("find by owner", |n| {
             ClientRequest::Read(Query::OwnedGrant {
@@ -330,8 +333,8 @@ impl Sender<'_> {
             ClientRequest::Read(Query::Holder { fence })
         });
         let labels = || Tags::from_text("kind=android").expect("they are tags");
-        self.request("label", |n| {
-            ClientRequest::edit_tags(TagEdit::labels(key(n), labels()))
+        self.request("label", |n| ClientRequest::EditTags {
+            edit: TagEdit::labels(key(n), labels()),
         });
         self.request("acquire with a count", |n| {
             let pool = (0..3).map(|it| key(count + 3 * n + it));
@@ -339,7 +342,8 @@ impl Sender<'_> {
             let any = Some(0);
             ClientRequest::Acquire(Acquire {
                 any,
-                ..Acquire::of(pool.with_count(Some(2)), Lifetime::Static)
+                count: Some(2),
+                ..Acquire::of(pool, Lifetime::Static)
             })
         });
         let adopted = self.request("adopt", |n| ClientRequest::Adopt {
@@ -364,7 +368,7 @@ impl Sender<'_> {
         self.request("skip a wait", |n| {
             let ticket = ticket(&queued[n]);
             let newer = Fence::new(7);
-            ClientRequest::Admin(Admin::SkipWait { ticket, newer })
+            ClientRequest::SkipWait { ticket, newer }
         });
         let tags = self.open("wait in a long queue", Point, waits);
         self.large.rig.disconnect(&tags);

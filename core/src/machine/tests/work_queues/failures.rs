@@ -114,7 +114,10 @@ fn the_commands_of_the_third_level_have_golden_bytes() {
         reason: "no disk".into(),
     };
     let parts = LockSet::one(Key::from_path("leader").unwrap(), Exclusive);
-    let claim = Acquire::of(parts.with_value(Some("10.0.0.7".into())), LEASE);
+    let claim = Acquire {
+        value: Some("10.0.0.7".into()),
+        ..Acquire::of(parts, LEASE)
+    };
     let operations = [
         ("fail_with_cause", report),
         ("claim_with_value", Operation::Acquire(claim)),

@@ -10,7 +10,9 @@ use crate::query::{ClosurePeriod, Group, LiveClaims};
 fn edit_freeze(set: &str, removed: &[&str]) -> ClientRequest {
     let prefix = Key::for_path_prefix("deploy/").unwrap();
     let edit = TagEdit::taints(prefix, Tags::from_text(set).unwrap());
-    ClientRequest::edit_tags(edit.removing(removed).unwrap())
+    ClientRequest::EditTags {
+        edit: edit.removing(removed).unwrap(),
+    }
 }
 
 fn live_state(world: &mut World) -> LiveClaims {

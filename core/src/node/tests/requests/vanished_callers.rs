@@ -72,7 +72,9 @@ fn the_locks_of_a_pool_stay_taken_only_if_their_client_can_find_them() {
         let pool = LockSet::alike(keys, Mode::Exclusive).unwrap();
         let claim = Acquire {
             any: Some(0),
-            ..Acquire::of(pool.with_count(Some(2)).with_owner(owner), Lifetime::Static)
+            count: Some(2),
+            owner,
+            ..Acquire::of(pool, Lifetime::Static)
         };
         submit_and_leave(&mut world, client, ClientRequest::Acquire(claim), true);
         for name in ["a", "b"] {

@@ -172,9 +172,7 @@ fn a_session_that_may_not_enter_its_lock_again_keeps_it() {
 fn only_force_ends_the_wait_of_another_user() {
     let newer = Fence::new(7);
     assert_only_force_ends_other_waits(|ticket| ClientRequest::Cancel { ticket });
-    assert_only_force_ends_other_waits(|ticket| {
-        ClientRequest::Admin(Admin::SkipWait { ticket, newer })
-    });
+    assert_only_force_ends_other_waits(|ticket| ClientRequest::SkipWait { ticket, newer });
 }
 
 fn assert_only_force_ends_other_waits(end: impl Fn(TicketId) -> ClientRequest) {
@@ -335,8 +333,9 @@ fn a_user_whose_api_key_expires_while_it_waits_gets_no_lock() {
 fn a_user_whose_api_key_is_replaced_during_an_offer_is_not_told_that_its_booking_has_failed() {
     let mut world = world();
     let held = granted(&mut world, "", acquire(LOCK, 0));
-    let parts = LockSet::one(path(LOCK), Mode::Exclusive).with_owner(Some("qa".into()));
+    let parts = LockSet::one(path(LOCK), Mode::Exclusive);
     let booking = ClientRequest::Acquire(Acquire {
+        owner: Some("qa".into()),
         wait_ms: WAIT_MS,
         ..Acquire::of(parts, Lifetime::Static)
     });

@@ -35,7 +35,8 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let depth = QueueView { name: "q".into(), depth: 1, ready: 2, taken: 3, failed: 4, bytes: 5, workers: 6, oldest_ms: Some(7) };
     let take = LockSet::next_item("q", selector.as_ref(), ChannelOrder::Random).unwrap();
     let with_cause = ItemView { last_failure: Some(ItemFailure::new(b"bob", Some(-9), "no disk")), ..failed.clone() };
-    let campaign = LockSet::one(Key::from_path("leader").unwrap(), Mode::Exclusive).with_value(Some(data.clone()));
+    let campaign = LockSet::one(Key::from_path("leader").unwrap(), Mode::Exclusive);
+    let campaign = Acquire { value: Some(data.clone()), ..Acquire::of(campaign, Lifetime::Static) };
     let taken = Answer::Granted(Grant { parts: LockSet::one(channel.clone(), Mode::Exclusive), ..grant() });
     vec![
         ("set_limit", ClientRequest::SetLimit { name: name.clone(), group: group.clone(), max: Some(0) }, decided(Answer::LimitSet { is_new: true })),
@@ -55,7 +56,7 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
         ("queues", ClientRequest::Read(Query::Queues(paging)), Reply::Queues { page: page(vec![depth]), slot, stamp }),
         ("fail_with_cause", ClientRequest::fail_attempt(proof, Some(-9), "no disk".into()), decided(Answer::AttemptFailed { item, retry_ms: None })),
         ("items_with_cause", ClientRequest::Read(Query::Items(ItemQuery { queue, state: None, paging: Paging::default() })), Reply::Items { page: page(vec![with_cause]), slot, stamp }),
-        ("claim_with_value", ClientRequest::Acquire(Acquire::of(campaign, Lifetime::Static)), Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([5; 32])), item: None, slot, unheard: None }),
+        ("claim_with_value", ClientRequest::Acquire(campaign), Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([5; 32])), item: None, slot, unheard: None }),
     ]
 }
 

@@ -33,13 +33,13 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let proof = Proof { key: key.clone(), fence, session: None, token: Token([5; 32]), bound: None };
     let decided = |answer| Reply::Decided { answer, token: None, item: None, slot, unheard: None };
     let granted = || Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([6; 32])), item: None, slot, unheard: None };
-    let owned = LockSet::one(key.clone(), Mode::Exclusive).with_owner(Some("qa".into()));
+    let owned = LockSet::one(key.clone(), Mode::Exclusive);
     let find = || ClientRequest::Read(Query::OwnedGrant { key: key.clone(), owner: "qa".into() });
     let group = Group::from_text("customer").unwrap();
     let rate = LimitView { name: "calls".into(), group: group.clone(), max: Some(9), period_ms: Some(60_000), used: 1, waiting: 0, uncounted: None, is_replaced: false, holders: vec![] };
     let place = PositionView { taints: tags("freeze"), ..position_view() };
     vec![
-        ("owned", ClientRequest::Acquire(Acquire::of(owned, Lifetime::Static)), granted()),
+        ("owned", ClientRequest::Acquire(Acquire { owner: Some("qa".into()), ..Acquire::of(owned, Lifetime::Static) }), granted()),
         ("find_owned", find(), Reply::OwnedGrant { proof: Some(proof.clone()), slot }),
         ("find_none", find(), Reply::OwnedGrant { proof: None, slot }),
         ("adopt", ClientRequest::Adopt { proof: proof.clone() }, granted()),

@@ -7,7 +7,6 @@ use super::views::lock;
 use super::*;
 use crate::base::ids::{Slot, TicketId, Version};
 use crate::base::time::ClusterTime;
-use crate::node::input::Admin;
 use crate::node::output::Reply;
 use crate::protocol::answer::Answer;
 use crate::protocol::tag_edit::TagEdit;
@@ -22,20 +21,20 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let granted = || decided(Answer::Granted(grant()), Some(Token([6; 32])));
     let edited = || decided(Answer::TagsEdited { version: Version::new(7), old: tags("a"), new: tags("b") }, None);
     let page = || Reply::Locks { page: Page { locks: vec![lock()], more: false }, slot, stamp: ClusterTime::from_nanos(1 << 40) };
-    let two = LockSet::alike(["a", "b", "c"].map(path), Mode::Exclusive).unwrap().with_count(Some(2));
-    let claim = |locks| ClientRequest::Acquire(Acquire { any: Some(1), wait_ms: 9, ..Acquire::of(locks, Lifetime::Static) });
+    let pool = LockSet::alike(["a", "b", "c"].map(path), Mode::Exclusive).unwrap();
+    let claim = |owner| ClientRequest::Acquire(Acquire { any: Some(1), wait_ms: 9, count: Some(2), owner, ..Acquire::of(pool.clone(), Lifetime::Static) });
     let search = PoolSearch { labels: Selector::parse("kind=android").ok(), tolerates: tags("slow"), prefers_first: true, ..PoolSearch::default() };
     let history = EventQuery { of: Scope::Lock(path("a")), after: None, limit: 1 };
     let mut events = events::event_page();
     events.transitions.truncate(1);
     let events = DetailedEventPage::new(events, vec![Claimant { user: "ann".into(), owner: "qa".into() }]);
     vec![
-        ("count", claim(two.clone()), granted()),
-        ("count_owned", claim(two.with_owner(Some("qa".into()))), granted()),
-        ("label", ClientRequest::edit_tags(TagEdit::labels(path("a"), tags("b")).removing(&["a"]).unwrap()), edited()),
-        ("freeze", ClientRequest::edit_tags(TagEdit::taints(Key::for_path_prefix("deploy/").unwrap(), tags("b"))), edited()),
+        ("count", claim(None), granted()),
+        ("count_owned", claim(Some("qa".into())), granted()),
+        ("label", ClientRequest::EditTags { edit: TagEdit::labels(path("a"), tags("b")).removing(&["a"]).unwrap() }, edited()),
+        ("freeze", ClientRequest::EditTags { edit: TagEdit::taints(Key::for_path_prefix("deploy/").unwrap(), tags("b")) }, edited()),
         ("pool", ClientRequest::Read(Query::Pool(search.into())), page()),
-        ("skip", ClientRequest::Admin(Admin::SkipWait { ticket, newer: Fence::new(17) }), decided(Answer::Cancelled { ticket }, None)),
+        ("skip", ClientRequest::SkipWait { ticket, newer: Fence::new(17) }, decided(Answer::Cancelled { ticket }, None)),
         ("holder", ClientRequest::Read(Query::Holder { fence: Fence::new(17) }), page()),
         ("claimant", ClientRequest::Read(Query::Events(history)), Reply::Events { page: events, slot, stamp: ClusterTime::from_nanos(1 << 40) }),
     ]

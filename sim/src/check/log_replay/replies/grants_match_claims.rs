@@ -41,7 +41,7 @@ pub(in crate::check::log_replay) fn is_granted_as_requested(
         matches!(&claim.command.operation, Operation::Acquire(acquire) if acquire.any.is_some());
     if is_any {
         let is_candidate = |part: &Part| requested.iter().any(|it| it == part);
-        return granted.count() == requested.wanted_count() && granted.iter().all(is_candidate);
+        return granted.count() == claim.wanted_count() && granted.iter().all(is_candidate);
     }
     let same = |(requested, granted): (&Part, &Part)| match (requested.mode, granted.mode) {
         (Mode::Permits { n, .. }, Mode::Permits { n: got, .. }) => n == got,

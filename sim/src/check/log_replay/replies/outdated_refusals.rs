@@ -9,7 +9,7 @@ use tenure_core::base::ids::{Slot, Tag};
 use tenure_core::config::{
     Enforcement, KeyHash, Principal, Rights, SharedConfig, Unauthenticated, Verb,
 };
-use tenure_core::node::input::{Admin, ClientRequest, Request};
+use tenure_core::node::input::{ClientRequest, Request};
 use tenure_core::node::output::{DeniedTarget, Failure};
 use tenure_core::protocol::tag_edit::TagEdit;
 
@@ -55,7 +55,7 @@ impl RefusalChecker {
             return;
         };
         let edit = match &request.ask {
-            ClientRequest::Admin(Admin::EditTags(edit)) => Some(edit.clone()),
+            ClientRequest::EditTags { edit } => Some(Box::new(edit.clone())),
             _ => None,
         };
         self.requests.insert(

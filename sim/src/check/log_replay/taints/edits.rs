@@ -50,7 +50,7 @@ impl TaintLedger {
                 ..
             }) => self.replace(zone, key, taints),
             Operation::TaintPrefix { prefix, taints } => self.replace(zone, prefix, taints),
-            Operation::EditTags(edit) if edit.is_of_taints() => {
+            Operation::EditTags { edit } if edit.is_of_taints() => {
                 for all in [&mut self.current, &mut self.refusing] {
                     all.set(zone, edit.key(), edited(&all.of(zone, edit.key()), edit));
                 }
