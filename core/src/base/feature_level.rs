@@ -18,8 +18,10 @@ impl Level {
     pub const VERSION_0_3: Self = Self(4);
     /// The rules of version 0.4.
     pub const VERSION_0_4: Self = Self(5);
+    /// The rules of version 0.5.
+    pub const VERSION_0_5: Self = Self(6);
     /// The newest level that this program knows. A new cluster begins with it.
-    pub const LATEST: Self = Self::VERSION_0_4;
+    pub const LATEST: Self = Self::VERSION_0_5;
 
     /// The level with this number, if this program knows it.
     pub const fn new(number: u16) -> Option<Self> {
