@@ -372,6 +372,15 @@ impl Zone {
         for ticket in self.tickets.clone() {
             let reasons = self.wait_end_reasons(&ticket, now, seen);
             if let Some(answer) = claims::reported_or_first(&reasons, seen.end_of(ticket.id)) {
+                // A client that returns after it has lost its position joins the queue again.
+                if self.level >= Level::VERSION_0_5
+                    && ticket.converts.is_none()
+                    && answer == Answer::Refused(Refusal::Cancelled)
+                {
+                    self.keyed.retain(
+                        |it| !matches!(it.outcome, RequestOutcome::Waits(id) if id == ticket.id),
+                    );
+                }
                 self.end_ticket(ticket.id, answer, now, emitted);
             }
         }

@@ -4,7 +4,7 @@ use super::Violations;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::ids::{RequestId, SessionId, ZoneId};
-use tenure_core::base::limits::DEDUPE_MS;
+use tenure_core::base::limits::{DEDUPE_MS, POSITION_RETENTION};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
@@ -99,6 +99,16 @@ impl DedupChecker {
     /// its reason may be gone.
     pub fn is_first_refusal(&mut self, command: &Command) -> bool {
         self.refused.insert(request_identity(command))
+    }
+
+    /// A claim was cancelled. If its client has not repeated it for a long time, its key may queue again.
+    pub fn on_wait_cancelled(&mut self, command: &Command, stamp: ClusterTime) {
+        let identity = request_identity(command);
+        if let (RequestIdentity::Key(..), Some((_, last))) = (identity, self.effects.get(&identity))
+            && last.plus(POSITION_RETENTION) <= stamp
+        {
+            self.effects.remove(&identity);
+        }
     }
 
     /// A client asks for a dry run. Without a name it can't be told from a real command.

@@ -669,6 +669,9 @@ impl LogReplay {
                     Mark::WaitTimeout,
                 );
                 if let Some(claim) = &claim {
+                    if *refusal == Refusal::Cancelled {
+                        self.dedup.on_wait_cancelled(&claim.command, self.stamp);
+                    }
                     self.on_waiter_refused(ticket, claim, refusal, errors, marks);
                 }
                 let is_beyond = matches!(refusal, Refusal::HasCapacity { .. });

@@ -13,13 +13,15 @@
 
 use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
-use crate::base::ids::{NodeId, TicketId, ZoneId};
+use crate::base::ids::{NodeId, RequestId, TicketId, ZoneId};
 use crate::base::limits::{DEADLOCK_VISITS_MAX, MEMBERS_MAX, OFFER_MS, POSITION_RETENTION};
 use crate::base::time::ClusterTime;
 use crate::machine::Machine;
 use crate::machine::lock::deadlock::NewClaim;
 use crate::machine::lock::grant::ClaimedLock;
-use crate::machine::store::records::{Requester, Ticket, TicketAction};
+use crate::machine::store::records::{
+    KeyedRequest, RequestOutcome, Requester, Ticket, TicketAction,
+};
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::command::CommandId;
 use crate::protocol::lock_set::Part;
@@ -542,6 +544,35 @@ impl Machine {
     pub(in crate::machine) fn is_expired_by_client_absence(&self, ticket: &Ticket) -> bool {
         let callers = ticket.presence.as_ref();
         callers.map_or(ticket.offered, |callers| callers.until > self.stamp)
+    }
+
+    /// The key of a claim that has lost its position only because its client stayed away. It is forgotten
+    /// with the claim, so that a client that was merely paused joins the queue again.
+    pub(in crate::machine) fn abandoned_request(
+        &self,
+        ticket: &Ticket,
+    ) -> Option<Ref<KeyedRequest>> {
+        let is_abandoned = self.level >= Level::VERSION_0_5
+            && ticket.presence.as_ref()?.state == PresenceState::Absent
+            && ticket.deadline <= self.stamp
+            && self.is_expired_by_client_absence(ticket);
+        ticket.keyed_request().filter(|_| is_abandoned)
+    }
+
+    /// Ends the claim with this key if it is abandoned, and no entry has had room for that.
+    pub(in crate::machine) fn end_abandoned_claim(
+        &mut self,
+        zone: ZoneId,
+        id: RequestId,
+        events: &mut Vec<Event>,
+    ) {
+        if let Some(&RequestOutcome::Waiting(at)) = self.remembered_outcome(zone, id)
+            && self.abandoned_request(self.tickets.at(at)).is_some()
+        {
+            self.expire_ticket(at, events);
+            self.budget.allow_at_least_one_lock();
+            self.serve_marked_locks(false, events);
+        }
     }
 
     /// Whether a claim whose deadline has passed continues to wait, because that was only the end of

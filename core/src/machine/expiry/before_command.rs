@@ -19,7 +19,7 @@ use crate::machine::Machine;
 use crate::machine::execute::dry_run::DryRun;
 use crate::machine::store::records::{Grant, Lock, Ticket};
 use crate::protocol::answer::{Event, Refusal};
-use crate::protocol::command::{Acquire, Command, Convert, Force, Operation};
+use crate::protocol::command::{Acquire, Command, Convert, Force, Operation, RetryIdentity};
 use crate::protocol::key::{Key, KeyKind};
 use crate::protocol::lock_set::{LockSet, Part, PerLock};
 use alloc::vec;
@@ -74,6 +74,12 @@ impl Machine {
         }
         if !self.has_expiry_backlog_in(command.zone) {
             return Ok(());
+        }
+        if let (&Operation::Withdraw { claim }, _)
+        | (&Operation::Acquire(_), RetryIdentity::Key(claim)) =
+            (&command.operation, command.client)
+        {
+            self.end_abandoned_claim(command.zone, claim, events);
         }
         let mut keys = command.operation.deciding_lock_keys();
         let limited = keys.iter().find(|key| key.kind() == KeyKind::Limited);

@@ -384,8 +384,12 @@ impl Machine {
         if self.waits_past_deadline(self.tickets.at(at)) {
             return self.on_caller_missing(at, events);
         }
+        let abandoned = self.abandoned_request(self.tickets.at(at));
         let refusal = self.wait_end_refusal(self.tickets.at(at));
         self.refuse_ticket(at, refusal, events);
+        if let Some(request) = abandoned {
+            self.requests.remove_expired(request);
+        }
     }
 
     /// The reason why a ticket's wait is over.

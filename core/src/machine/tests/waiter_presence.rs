@@ -90,6 +90,51 @@ fn a_claim_with_a_key_keeps_its_position_for_a_while_and_no_lock_waits_for_it() 
     assert!(world.advance(1).contains(&cancelled(gone)));
 }
 
+/// A cluster in which three claims have just been without their clients for too long.
+fn world_with_abandoned_claims(level: Level, limits: Limits) -> World {
+    let mut world = World::at_level(level, limits);
+    world.granted(
+        RetryIdentity::None,
+        acquire("a", Exclusive, Lifetime::Static, 0),
+    );
+    for number in 1..=3 {
+        let ticket = world.enqueue(key(number));
+        world.report_client_left(ticket, false);
+    }
+    world.ms += u64::try_from(POSITION_RETENTION.as_millis()).unwrap();
+    world
+}
+
+#[test]
+fn a_client_that_returns_after_a_long_pause_queues_again_unless_it_has_withdrawn() {
+    let wait = || acquire("a", Exclusive, LEASE, WAIT_MS);
+    let with_backlog = Limits {
+        expiry_batch: 1,
+        overdue_batch: 1,
+        ..Limits::default()
+    };
+    for limits in [Limits::default(), with_backlog] {
+        let mut world = world_with_abandoned_claims(Level::LATEST, limits);
+        let answer = world.execute_with_events(key(3), wait()).0;
+        let Answer::Queued { ticket, .. } = answer else {
+            panic!("{answer:?}");
+        };
+        world.execute_with_events(key(3), wait());
+        assert_eq!(world.queue(), [ticket]);
+
+        let mut world = world_with_abandoned_claims(Level::LATEST, limits);
+        let claim = RequestId::new(3);
+        world.execute_with_events(RetryIdentity::None, Operation::Withdraw { claim });
+        let late_copy = world.execute_with_events(key(3), wait()).0;
+        assert_eq!(late_copy, Answer::Refused(Refusal::RequestIdReused));
+    }
+    let mut old = world_with_abandoned_claims(Level::VERSION_0_4, Limits::default());
+    assert_eq!(
+        old.execute_with_events(key(3), wait()).0,
+        Answer::Refused(Refusal::Cancelled)
+    );
+}
+
 #[test]
 fn a_late_report_that_a_caller_left_does_not_end_a_later_request() {
     let (mut world, _) = world_with_holder();

@@ -2,7 +2,7 @@
 
 use super::{Ledger, Violation, ensure};
 use crate::model::is_retry_of;
-use tenure_core::base::ids::{RequestId, RequestSeq, SessionId, ZoneId};
+use tenure_core::base::ids::{RequestId, RequestSeq, SessionId, TicketId, ZoneId};
 use tenure_core::base::limits::DEDUPE_MS;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Command, Operation, RetryIdentity};
@@ -85,6 +85,11 @@ impl Ledger {
             answer: answer.clone(),
             until: retained_until,
         });
+    }
+
+    /// The key of a claim whose client has stayed away may be used again at once.
+    pub(super) fn forget_request_of(&mut self, ended: TicketId) {
+        self.requests.retain(|it| !matches!((it.name, &it.answer), (RetryName::Key(_), Answer::Queued { ticket, .. } | Answer::Offered { ticket }) if *ticket == ended));
     }
 
     /// Removes names that may be used again. A name is kept while the grant or ticket of its

@@ -400,6 +400,9 @@ impl Ledger {
         }
         if *answer == Answer::Refused(Refusal::Cancelled) {
             self.check_waiter_keeps_claim(step, &waiting)?;
+            if waiting.ends <= self.now {
+                self.forget_request_of(ticket);
+            }
         }
         if *answer == Answer::Refused(Refusal::Revoked) {
             let is_reported = was_revoked_before(step, &waiting);
