@@ -133,6 +133,28 @@ fn a_release_warns_if_it_does_less_than_it_was_asked() {
 }
 
 #[test]
+fn a_late_copy_of_a_release_that_found_nothing_leaves_the_next_booking() {
+    test(async {
+        let world = World::real().await;
+        let ann = add(&world, "ann", "lock staging/*").await;
+        let address = "/v1/locks/staging/1?owner=ann";
+        let send = async |method, key: &str| {
+            let key = format!("idempotency-key: {key}");
+            world.request(method, address, &[&ann, &key], "").await
+        };
+        for _ in 0..2 {
+            assert_eq!(send(Method::DELETE, "clear").await.json()["already"], true);
+        }
+        assert_eq!(send(Method::POST, "book").await.status, 200);
+        assert_eq!(
+            send(Method::DELETE, "clear").await.str("code"),
+            "request-id-reused"
+        );
+        assert_eq!(send(Method::DELETE, "end").await.json()["already"], false);
+    });
+}
+
+#[test]
 fn the_permission_force_writes_taints_and_nothing_else() {
     test(async {
         let world = World::real().await;

@@ -8,11 +8,12 @@ use crate::handlers::lock_bodies::ReleasedBody;
 use crate::response::dry_run::dry_run_response;
 use crate::response::json_document::{json_ok_at_slot, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
-use tenure_core::base::ids::{Fence, Slot};
+use tenure_core::base::ids::{Fence, Slot, TicketId};
 use tenure_core::base::token::TokenText;
 use tenure_core::node::input::{ClientRequest, Proof, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
+use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::query::{DryRun, HolderView};
 
 /// What a request with an `owner` has found.
@@ -59,6 +60,7 @@ pub(super) async fn nothing_to_release(context: &Context, slot: Slot) -> Handler
     if context.is_dry_run() {
         return Ok(dry_run_response(DryRun::Do { ends: Vec::new() }, &[], slot));
     }
+    use_up_idempotency_key(context).await?;
     let key = context.lock_key();
     let inspect = ClientRequest::Stale(Query::Inspect { key: key.clone() });
     let holder = match context.query_node(inspect).await? {
@@ -72,6 +74,19 @@ pub(super) async fn nothing_to_release(context: &Context, slot: Slot) -> Handler
             .map_or_else(|| NO_HOLDER_WARNING.to_owned(), other_holder_warning),
     ];
     Ok(json_ok_at_slot(slot, &body.with_warnings(warnings)))
+}
+
+/// Stores an answer under the request's key. A late copy of the release is then refused as a reuse, and
+/// does not end the owner's next grant. No claim has ticket 0, so nothing else changes, at any level.
+async fn use_up_idempotency_key(context: &Context) -> Result<(), Problem> {
+    let client = context.idempotency_identity()?;
+    if client != RetryIdentity::None {
+        let ticket = TicketId::new(0);
+        context
+            .submit_change(client, ClientRequest::Cancel { ticket })
+            .await?;
+    }
+    Ok(())
 }
 
 const NO_HOLDER_WARNING: &str = "nothing was released: no client holds a lock with this name";
