@@ -285,6 +285,12 @@ pub enum Refusal {
     /// An operator has closed the zone, for new work or for everything.
     #[error("an operator has closed the zone: it begins nothing new")]
     ZoneClosed,
+    /// The zone is closed by the freeze of a restore.
+    #[error("the cluster was restored, and begins nothing new until older leases have expired: retry in {} s", .left_ms.div_ceil(1_000))]
+    RestoreFreeze {
+        /// How long the freeze lasted at the refusal, in milliseconds of agreed time.
+        left_ms: u64,
+    },
     /// The lock has taints that the claim does not tolerate.
     #[error("the lock is tainted: {taints}")]
     Tainted {
@@ -396,8 +402,11 @@ impl Blocker {
 }
 
 impl Refusal {
-    /// For a full rate limit: the earliest time for a retry, in milliseconds.
+    /// The earliest time for a retry, after a refusal by a rate limit or by the freeze of a restore.
     pub fn retry_after_ms(&self) -> Option<u64> {
+        if let Self::RestoreFreeze { left_ms } = self {
+            return Some(*left_ms);
+        }
         let Self::Limited { limit, by } = self else {
             return None;
         };

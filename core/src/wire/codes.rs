@@ -143,7 +143,7 @@ codes! {
     VERSION_MOVED = 134 "version-moved" lasting NotApplied,
     /// A higher fence has passed the lock's gate.
     FENCE_BEHIND = 135 "fence-behind" lasting NotApplied,
-    /// An operator has closed the zone, for new work or for everything.
+    /// An operator, or the freeze of a restore, has closed the zone.
     ZONE_CLOSED = 136 "zone-closed" retryable NotApplied,
     /// The claim was granted, and the grant has ended since.
     OVER = 137 "over" lasting Applied,
@@ -246,7 +246,7 @@ pub const fn of_refusal(refusal: &Refusal) -> Code {
         Refusal::Tainted { .. } => TAINTED,
         Refusal::VersionMoved { .. } => VERSION_MOVED,
         Refusal::FenceBehind { .. } => FENCE_BEHIND,
-        Refusal::ZoneClosed => ZONE_CLOSED,
+        Refusal::ZoneClosed | Refusal::RestoreFreeze { .. } => ZONE_CLOSED,
         Refusal::UpgradeDeadlock { .. } => UPGRADE_DEADLOCK,
         Refusal::Deadlock { .. } => DEADLOCK,
         Refusal::SearchLimit => SEARCH_LIMIT,

@@ -244,7 +244,7 @@ pub(crate) const fn refusal_name(refusal: &Refusal) -> &'static str {
         Refusal::Tainted { .. } => "refused: tainted",
         Refusal::VersionMoved { .. } => "refused: version-moved",
         Refusal::FenceBehind { .. } => "refused: fence-behind",
-        Refusal::ZoneClosed => "refused: zone-closed",
+        Refusal::ZoneClosed | Refusal::RestoreFreeze { .. } => "refused: zone-closed",
         Refusal::Revoked => "refused: revoked",
         Refusal::Owned { .. } => "refused: owned",
         Refusal::UpgradeDeadlock { .. } => "refused: upgrade-deadlock",

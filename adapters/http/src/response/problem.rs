@@ -37,8 +37,8 @@ pub(crate) struct ProblemDetails {
     /// The capacity of the lock, if the claim names another one.
     capacity: Option<u32>,
     limit: Option<LimitFull>,
-    /// When the next permit of a rate limit returns.
-    next_permit_ms: Option<u64>,
+    /// When the next permit of a rate limit returns, or the freeze of a restore ends.
+    opens_in_ms: Option<u64>,
     gate: Option<u64>,
     version: Option<String>,
     slot: Option<Slot>,
@@ -76,7 +76,7 @@ documents! {
         version?: Option<&'a str> = error.version.as_deref(),
         /// The value of `Sent-After` with which a `late` request is repeated.
         sent_after?: Option<u64> = error.slot.filter(|_| error.code == codes::LATE).map(Slot::get),
-        /// The earliest time for a retry. After `limited`, send a new `Idempotency-Key`.
+        /// The earliest time for a retry. After `limited` or `zone-closed`, send a new `Idempotency-Key`.
         retry_after_ms?: Option<u64> = error.retry_after_ms(),
         /// The ID of the failed request in the log.
         request?: Option<String> = request.map(|request| request.to_string()),
@@ -180,7 +180,7 @@ impl ProblemDetails {
             position: None,
             capacity: None,
             limit: None,
-            next_permit_ms: None,
+            opens_in_ms: None,
             gate: None,
             version: None,
             slot: None,
@@ -193,8 +193,7 @@ impl ProblemDetails {
     fn retry_after_ms(&self) -> Option<u64> {
         let is_temporary = self.status == StatusCode::TOO_MANY_REQUESTS
             || self.status == StatusCode::SERVICE_UNAVAILABLE;
-        self.next_permit_ms
-            .or(is_temporary.then_some(RETRY_AFTER_MS))
+        self.opens_in_ms.or(is_temporary.then_some(RETRY_AFTER_MS))
     }
 
     /// Whether the cause is the server, and not the request or the lock.
@@ -230,7 +229,7 @@ impl Problem {
         let code = codes::of_refusal(&refusal);
         let mut document = ProblemDetails::new(code, refusal.to_string());
         document.slot = Some(slot);
-        document.next_permit_ms = refusal.retry_after_ms();
+        document.opens_in_ms = refusal.retry_after_ms();
         match &refusal {
             Refusal::HasCapacity { capacity } => document.capacity = Some(*capacity),
             Refusal::Limited { limit, .. } => document.limit = Some((**limit).clone()),

@@ -75,7 +75,7 @@ impl Machine {
         } else if grant.revoked_until().is_some() {
             Err(Refusal::Revoked)
         } else if self.shared.access(zone) == Access::Frozen {
-            Err(Refusal::ZoneClosed)
+            Err(self.closed_zone_refusal())
         } else {
             Ok(at)
         }

@@ -92,7 +92,7 @@ impl Machine {
             return Err(Refusal::Revoked);
         }
         if self.shared.access(zone) == Access::Frozen {
-            return Err(Refusal::ZoneClosed);
+            return Err(self.closed_zone_refusal());
         }
         if changes
             .iter()

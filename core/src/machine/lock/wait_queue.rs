@@ -219,7 +219,7 @@ impl Machine {
         } else if let Some(again) = again {
             self.reenter_from_queue(at, again, events);
         } else if self.shared.access(self.tickets.at(at).zone) == Access::Frozen {
-            self.refuse_ticket(at, Refusal::ZoneClosed, events);
+            self.refuse_ticket(at, self.closed_zone_refusal(), events);
         } else if let Some(capacity) = beyond {
             self.refuse_ticket(at, Refusal::HasCapacity { capacity }, events);
         } else if let Some(by) = stuck {

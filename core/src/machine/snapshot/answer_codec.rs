@@ -210,8 +210,9 @@ stored_answers! {
         46 NoSuchItem {} = ;
         47 ItemTaken {} = ;
         48 Owned { by } = by;
+        49 RestoreFreeze { left_ms } = left_ms;
     }
-    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 48";
+    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 49";
     put(to) {
         Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{BESIDE}"),
         Self::Over => panic!("a retry whose grant has ended is answered anew each time"),

@@ -247,9 +247,13 @@ fn frozen_for(seconds: u64) -> RestoreTimes {
 }
 
 #[track_caller]
-fn assert_frozen(world: &mut World) {
+fn assert_frozen(world: &mut World, left_ms: u64) {
     let answer = world.execute(RetryIdentity::None, lease("lost"));
-    assert_eq!(answer, Answer::Refused(Refusal::ZoneClosed));
+    let refusal = match world.machine.level() >= Level::VERSION_0_5 {
+        true => Refusal::RestoreFreeze { left_ms },
+        false => Refusal::ZoneClosed,
+    };
+    assert_eq!(answer, Answer::Refused(refusal));
 }
 
 #[test]
@@ -261,7 +265,7 @@ fn a_freeze_lasts_its_time_with_a_backup_of_any_level() {
         let end = old.machine.stamp().plus(Duration::from_secs(30 * DAY));
         assert_eq!(new.machine.next_deadline(), Some(end));
         new.advance(30 * DAY * 1000 - 1);
-        assert_frozen(&mut new);
+        assert_frozen(&mut new, 1);
         new.advance(1);
         new.granted(RetryIdentity::None, lease("lost"));
     }
@@ -272,7 +276,7 @@ fn a_restore_keeps_the_longer_freeze_of_its_backup() {
     let mut first = restored(&mut founded_at(FOUNDED), frozen_for(60));
     let mut second = restored(&mut first, frozen_for(1));
     second.advance(59_000);
-    assert_frozen(&mut second);
+    assert_frozen(&mut second, 1_000);
 }
 
 #[test]

@@ -23,7 +23,7 @@ impl LogReplay {
             Refusal::Quota { what: table } => {
                 self.check_table_full_refusal(command, *table, errors, marks)
             }
-            Refusal::UserFull(_) => {
+            Refusal::UserFull(_) | Refusal::RestoreFreeze { .. } => {
                 errors.record("no refusal without its reason", format!("{refusal:?}"));
             }
             Refusal::ZoneClosed => self.check_zone_closed_refusal(command, errors, marks),

@@ -49,7 +49,12 @@ impl Client {
             if self.sim.now() >= until {
                 return None;
             }
-            let is_frozen = rival.answer() == Some(&Answer::Refused(Refusal::ZoneClosed));
+            let is_frozen = matches!(
+                rival.answer(),
+                Some(Answer::Refused(
+                    Refusal::ZoneClosed | Refusal::RestoreFreeze { .. }
+                ))
+            );
             let mut world = self.sim.world();
             world.marks.hit_if(is_frozen, Mark::LeaseOutlivedRestore);
             let property = "a restore with a freeze gives no second holder";
