@@ -116,7 +116,7 @@ operations! {
     DELETE "/v1/locks/{lock}" releaseLock, locks::release => Json(schema_for::<ReleasedBody>),
         "Release a lock",
         "Releases the grant with this `Lock-Token` or `owner`. If the grant has already ended, the request succeeds, and `already` is true.\n\n\
-        If you may retry a release by `owner`, send the fencing token as `If-Match`. Otherwise a delayed copy of the request could release the owner's next grant, even with an `Idempotency-Key`.",
+        If you may retry a release by `owner`, send an `Idempotency-Key`, or the fencing token as `If-Match`. Otherwise a delayed copy of the request could release the owner's next grant.",
         is_basic: true, headers: CHANGES, in_example: &["Lock-Token"],
         error_codes: &[codes::MISSING, codes::NOT_HELD, codes::NOT_LEASED, codes::FENCE_MISMATCH, codes::ENTERED, codes::CONVERTING];
     GET "/v1/locks" listLocks, locks::list => Json(schema_for::<LocksBody>),
