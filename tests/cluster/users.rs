@@ -15,6 +15,7 @@ use tenure_tests::files::{Access, Files, Refused};
 use tenure_tests::members::{PATIENCE, wait_until};
 
 mod unauthenticated;
+mod zone_choice;
 
 impl Cluster {
     /// Runs a command as an operator, which must succeed. Returns its output.

@@ -377,9 +377,10 @@ impl Node {
                 verb,
                 target,
                 zone: zone_name.clone(),
+                likely_zones: Vec::new(),
             };
             Err(Box::new(Denial {
-                forbidden,
+                forbidden: forbidden.with_likely_zones(shared),
                 masked_reply,
             }))
         };

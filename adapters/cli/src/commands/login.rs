@@ -1,11 +1,12 @@
 //! `login` and `logout`: the saved API key that later commands use.
 
-use crate::args::{parse_endpoint, parse_http_address};
+use crate::args::{env_var_unless_empty, parse_endpoint, parse_http_address};
 use crate::connect::credentials::{describe_dial_error, dialer_for};
 use crate::connect::probe::is_native_port;
 use crate::connect::saved_login::{
     self, LoginAddresses, SavedLogin, valid_addresses, write_private_file,
 };
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
 use crate::output::response_reader::read_body;
@@ -19,6 +20,7 @@ use std::path::{Path, PathBuf};
 use tenure_client::Options;
 use tenure_client::settings::{ClientSettings, NO_API_KEY, Sources};
 use tenure_core::base::value_parsers::{Address, trim_pasted_value};
+use tenure_core::config::check_zone_name;
 use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
 use tenure_rt::tls::{authority_in_api_key, is_other_cluster_error};
@@ -32,6 +34,14 @@ pub(crate) struct LoginArgs {
     /// its HTTP port, give both addresses.
     #[arg(value_name = "ADDRESS", required = true, value_delimiter = ',', value_parser = parse_endpoint)]
     at: Vec<String>,
+    /// Zone to save for later commands. Default: that of an earlier login to this cluster.
+    #[arg(long, value_name = "NAME", value_parser = parse_zone_name)]
+    zone: Option<String>,
+}
+
+fn parse_zone_name(text: &str) -> Result<String, &'static str> {
+    let name = trim_pasted_value(text);
+    check_zone_name(name).map(|()| name.to_owned())
 }
 
 /// Checks an API key at a server, and saves the key and the addresses of the servers.
@@ -55,8 +65,13 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let http = http_addresses_to_save(&at, &servers, !native.own.is_empty());
     let mut saved = SavedLogin::new(&api_key, native, &http, has_tls);
     saved.keep_settings_of(&file);
+    if let Some(zone) = &login.zone {
+        check_zone(zone, &me).map_err(|reason| Exit::new(Code::NotPermitted, reason))?;
+        saved.set_zone(zone);
+    }
     let curl = save_login(&file, &saved, &api_key, &at, authority)
         .map_err(Exit::with_subject(Code::System, file.display()))?;
+    report_settings(&me);
     // Every server's certificate has this name, and the file for curl maps it to `at`.
     let url = if has_tls {
         "https://tenure.internal".to_owned()
@@ -68,6 +83,49 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         me.user.as_deref().unwrap_or("no user"),
         curl.display()
     ))
+}
+
+/// Fails if the server says that the user cannot work in this zone.
+fn check_zone(zone: &str, me: &MeBody<'_>) -> Result<(), String> {
+    let advice = match me.zones.as_deref() {
+        Some([]) => "ask an admin for one".to_owned(),
+        Some(zones) if zones.iter().all(|it| it != zone) => {
+            format!("log in with --zone {}", zones.join(" or --zone "))
+        }
+        Some(_) | None => return Ok(()),
+    };
+    let [zone, advice] = [zone, advice.as_str()].map(terminal_safe_text);
+    Err(format!(
+        "you have no permission in a zone named {zone}; {advice}"
+    ))
+}
+
+/// Says what overrides the saved login, and names the zone of later commands unless `default` is the
+/// only choice.
+fn report_settings(me: &MeBody<'_>) {
+    let variables = ["TENURE_ENDPOINTS", "TENURE_URLS", "TENURE_ZONE"];
+    for name in variables.into_iter().filter_map(env_var_unless_empty) {
+        if std::env::var_os(name).is_some() {
+            eprintln!(
+                "tenure: warning: {name} is not saved, and overrides the login until you unset it"
+            );
+        }
+    }
+    // Later commands fail on invalid settings, and say why.
+    let Ok(settings) = Sources::of_process().read() else {
+        return;
+    };
+    let zone = settings.zone().unwrap_or("default");
+    if zone != "default" || me.zones.iter().flatten().any(|it| it != zone) {
+        let problem = check_zone(zone, me).err();
+        let advice = problem
+            .as_deref()
+            .unwrap_or("to choose another, log in with --zone NAME");
+        eprintln!(
+            "tenure: commands use the zone {}; {advice}",
+            terminal_safe_text(zone)
+        );
+    }
 }
 
 async fn fetch_json(dialer: &Dialer, at: &str, api_key: &str, path: &str) -> Result<Value, Exit> {

@@ -82,6 +82,10 @@ impl SavedLogin {
         }
     }
 
+    pub(crate) fn set_zone(&mut self, zone: &str) {
+        self.others.insert("zone".to_owned(), zone.into());
+    }
+
     pub(crate) fn write(&self, file: &Path) -> io::Result<()> {
         write_private_file(file, self.to_text().as_bytes())
     }

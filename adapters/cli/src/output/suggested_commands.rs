@@ -163,14 +163,17 @@ fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> St
     if is_mention || arguments.contains(&"--help") {
         return String::new();
     }
-    let is_cluster_wide = words.first().is_some_and(|it| CLUSTER_WIDE.contains(it));
+    // A login would save the zone of one command for all later ones.
+    let omits_zone = words
+        .first()
+        .is_some_and(|it| CLUSTER_WIDE.contains(it) || *it == "login");
     let is_missing = |(flag, _): &&Flag| {
         let mut known = command.get_arguments();
         known.any(|it| it.get_long() == flag.strip_prefix("--"))
             && !arguments
                 .iter()
                 .any(|it| it.split('=').next() == Some(flag))
-            && !(is_cluster_wide && *flag == "--zone")
+            && !(omits_zone && *flag == "--zone")
     };
     let written = |(flag, value): &Flag| format!(" {flag} {}", shell_quote::quote(value));
     flags.iter().filter(is_missing).map(written).collect()
@@ -217,6 +220,7 @@ mod tests {
             "if so: tenure member remove 2R; else: tenure doctorRZ\n",
             "run: tenure lock aRZ -- make",
             "`tenure user add` prints one; see `tenure snapshot save --help`",
+            "run: tenure login locks.example",
             "start one: tenure serve --dev",
             "tenure: tenure ls is held by tenure top",
         ] {

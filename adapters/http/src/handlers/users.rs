@@ -17,7 +17,7 @@ use tenure_core::base::limits::API_KEY_MS_MAX;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::{
-    ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, SharedConfig, UserQuota, Verb,
+    ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, SharedConfig, User, UserQuota, Verb,
 };
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
@@ -107,11 +107,24 @@ documents! {
     }
 
     /// The user that sends the request, with its rights.
-    pub struct MeBody<'a> of(shared: &'a SharedConfig, user: String, rights: &[Right]) {
+    pub struct MeBody<'a> of(shared: &'a SharedConfig, user: &str, rights: &[Right]) {
         /// The name of the user. null for a client without an API key at a port that requires none.
-        user: Option<String> = (!user.is_empty()).then_some(user),
+        user: Option<String> = (!user.is_empty()).then(|| user.to_owned()),
         rights: Vec<RightBody<'a>> = rights.iter().map(|it| RightBody::of(shared, it)).collect(),
+        /// The zones in which the user may read or change any lock. Servers before version 0.5 omit it.
+        zones?: Option<Vec<String>> = Some(visible_zones(shared, user)),
     }
+}
+
+/// The names of the zones that a user may know. A client without an API key has an empty `name`.
+fn visible_zones(shared: &SharedConfig, name: &str) -> Vec<String> {
+    let user = match name {
+        "" => User::Local,
+        name => User::Named(name),
+    };
+    let zones = shared.zones().iter();
+    let visible = zones.filter(|(id, _)| shared.rights().is_zone_visible(user, **id));
+    visible.map(|(_, zone)| zone.name.clone()).collect()
 }
 
 /// The users that have an API key or a rule, sorted by name.
@@ -155,7 +168,7 @@ pub(crate) async fn show_current_user(context: Context, _: Box<()>) -> HandlerRe
             let config = context.config();
             Ok(json_ok_at_slot(
                 slot,
-                &MeBody::of(config.shared(), user, &rights),
+                &MeBody::of(config.shared(), &user, &rights),
             ))
         }
         reply => Err(reply_to_problem(reply)),

@@ -63,6 +63,26 @@ fn a_job_locks_what_it_may_and_nothing_else() {
     });
 }
 
+#[test]
+fn a_user_learns_only_the_zones_of_its_permissions() {
+    test(async {
+        let world = World::real().await;
+        let created = world.request(Method::PUT, "/v1/zones/lab", &[], "").await;
+        assert_eq!(created.status, 200, "{}", created.text);
+        let both = serde_json::json!(["default", "lab"]);
+        assert_eq!(world.get("/v1/me").await.json()["zones"], both);
+        for (user, right, zones) in [
+            ("ann", "lock a&zone=*", both),
+            ("bob", "force a&zone=lab", serde_json::json!(["lab"])),
+            ("cron", "backup", serde_json::json!([])),
+        ] {
+            let key = add(&world, user, right).await;
+            let me = world.request(Method::GET, "/v1/me", &[&key], "").await;
+            assert_eq!(me.json()["zones"], zones, "{user}");
+        }
+    });
+}
+
 /// A file system has users of its own, and one of them would take all locks.
 #[test]
 fn a_service_takes_locks_for_its_users_and_each_has_a_quota() {

@@ -1,14 +1,18 @@
 //! The refusal for a client without the right. It names the user, the operation, and the command
-//! that gives the right.
+//! that gives the right, or else the zones that the user may have meant.
 
-use crate::config::{Verb, delegating_service_of, grant_command_hint};
+use crate::config::{SharedConfig, Verb, delegating_service_of, grant_command_hint};
 use crate::protocol::key::{Key, KeyKind, format_pattern};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::{String, ToString};
+use alloc::vec::Vec;
 use core::fmt;
 
 /// The advice names all locks where this server cannot tell which ones the user needs.
 const NARROWER_RIGHT_HINT: &str = " (a right for fewer locks than `*` may be enough)";
+/// The most zones that one refusal suggests.
+const LIKELY_ZONES_MAX: usize = 8;
 
 /// A user without the right for a request.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -21,6 +25,36 @@ pub struct Forbidden {
     pub target: DeniedTarget,
     /// The name of the zone.
     pub zone: String,
+    /// The zones that the user may have meant instead. A right in [`Self::zone`] would then lead to a
+    /// lock of the same name, which excludes no holder in them.
+    pub likely_zones: Vec<String>,
+}
+
+impl Forbidden {
+    /// Adds the zones in which the user may do the same, or has all its rights with this verb. Only
+    /// `default` is in doubt, because a client reaches no other zone without naming it.
+    pub(super) fn with_likely_zones(mut self, shared: &SharedConfig) -> Self {
+        let lock = match &self.target {
+            _ if self.zone != "default" => return self,
+            DeniedTarget::Lock(key) => Some(key),
+            DeniedTarget::AnyLock => None,
+            DeniedTarget::OtherLock | DeniedTarget::Cluster | DeniedTarget::LetIn => return self,
+        };
+        let here = shared.zone_named(&self.zone);
+        let permitted_here = shared.rights().permitted_locks(&self.user, self.verb, here);
+        let names: BTreeSet<&String> = shared
+            .rights()
+            .rights_of(&self.user)
+            .filter(|right| right.verb.implies(self.verb) && right.zone != here)
+            .filter(|right| {
+                permitted_here.is_empty()
+                    || lock.is_some_and(|key| right.locks.contains(key.as_bytes()))
+            })
+            .filter_map(|right| Some(&shared.zones().get(&right.zone?)?.name))
+            .collect();
+        self.likely_zones = names.into_iter().take(LIKELY_ZONES_MAX).cloned().collect();
+        self
+    }
 }
 
 /// What a request without the right was about.
@@ -85,6 +119,14 @@ impl fmt::Display for Forbidden {
                 );
             }
         };
+        if !self.likely_zones.is_empty() {
+            let problem = problem.trim_end_matches(NARROWER_RIGHT_HINT);
+            let likely = self.likely_zones.join(", zone ");
+            return write!(
+                f,
+                "user {user} {problem}, but has permissions in zone {likely}; each zone has its own locks, so name the zone with --zone, TENURE_ZONE or /v1/zones/NAME, or ask an admin which one to use"
+            );
+        }
         let allow = format!("{}{limit}", grant_command_hint(user, &right, zone));
         write!(f, "user {user} {problem}; an admin can allow it: {allow}")
     }

@@ -8,6 +8,7 @@ use crate::node::Node;
 use crate::node::input::{Query, WatchTarget};
 use crate::node::output::Failure;
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 
 impl Node {
     /// The locks of a zone that a client may see at the moment.
@@ -78,6 +79,7 @@ impl Node {
                 verb,
                 target,
                 zone: self.zone_name(zone),
+                likely_zones: Vec::new(), // the request was allowed in this zone at first
             })),
         }
     }

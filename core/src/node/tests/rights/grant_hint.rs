@@ -12,6 +12,7 @@ fn advised_right(target: DeniedTarget) -> Right {
         verb: Verb::Lock,
         target,
         zone: "default".into(),
+        likely_zones: Vec::new(),
     };
     let text = forbidden.to_string();
     let (_, locks) = text.rsplit_once("allow 'ci' 'lock ").unwrap();

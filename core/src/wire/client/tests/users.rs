@@ -44,6 +44,7 @@ fn replies() -> Vec<(&'static str, Reply)> {
         verb: Verb::Lock,
         target: DeniedTarget::Lock(path("billing/7")),
         zone: "default".into(),
+        likely_zones: Vec::new(),
     };
     let unauthenticated = |reason| failed(Failure::Unauthenticated(reason));
     alloc::vec![

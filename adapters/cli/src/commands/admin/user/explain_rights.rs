@@ -46,6 +46,7 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
         verb: Verb::Lock,
         target: DeniedTarget::Lock(lock.clone()),
         zone: zone.to_owned(),
+        likely_zones: Vec::new(),
     });
     let (is_refused, detail) = match (forbidden, str_or_empty(&users["rights"])) {
         (None, _) => (false, format!("The permissions of {user} allow the claim.")),
