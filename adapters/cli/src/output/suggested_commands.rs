@@ -163,11 +163,10 @@ fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> St
     if is_mention || arguments.contains(&"--help") {
         return String::new();
     }
-    // A login would save the zone of one command for all later ones.
-    let omits_zone = words
-        .first()
-        .is_some_and(|it| CLUSTER_WIDE.contains(it) || *it == "login");
-    let is_missing = |(flag, _): &&Flag| {
+    let is_cluster_wide = words.first().is_some_and(|it| CLUSTER_WIDE.contains(it));
+    let is_login = words.first() == Some(&"login");
+    let is_missing = |(flag, value): &&Flag| {
+        let omits_zone = is_cluster_wide || (is_login && check_zone_name(value).is_err());
         let mut known = command.get_arguments();
         known.any(|it| it.get_long() == flag.strip_prefix("--"))
             && !arguments
@@ -205,6 +204,19 @@ mod tests {
     }
 
     #[test]
+    fn a_login_gets_only_a_zone_that_it_can_save() {
+        for (zone, expected) in [
+            ("lab", "tenure login a --zone lab"),
+            ("*", "tenure login a"),
+        ] {
+            let flags = vec![("--zone", zone.to_owned())];
+            let parser = Cli::command;
+            let invocation = Invocation { flags, parser };
+            assert_eq!(add_flags("tenure login a", &invocation), expected);
+        }
+    }
+
+    #[test]
     fn a_command_gets_the_flags_that_it_takes_and_lacks() {
         let typed = [
             "lock", "a", "--root", "my d", "--zone=z", "--", "--root", "x",
@@ -220,7 +232,6 @@ mod tests {
             "if so: tenure member remove 2R; else: tenure doctorRZ\n",
             "run: tenure lock aRZ -- make",
             "`tenure user add` prints one; see `tenure snapshot save --help`",
-            "run: tenure login locks.example",
             "start one: tenure serve --dev",
             "tenure: tenure ls is held by tenure top",
         ] {
