@@ -309,9 +309,10 @@ class Run:
         await self.test("node::examples", lambda: self.examples("js", *MANUAL))
         await self.test("node::readme", lambda: self.examples("js", NODE / "README.md"))
         await self.programs("node", self.node_program)
-        await self.test("node::github_action", self.github_action)
+        await self.test("node::github_action", partial(self.github_action, "action.test.mjs"))
+        await self.test("node::lost_locks", partial(self.github_action, "losses.test.mjs"))
 
-    async def github_action(self) -> None:
+    async def github_action(self, tests: str) -> None:
         """It runs in the clone, as on a runner, and changes the users of a server of its own."""
         with tempfile.TemporaryDirectory() as folder:
             cluster = Cluster(Path(folder), 1, tls=True)
@@ -319,7 +320,7 @@ class Run:
                 await cluster.start()
                 assert cluster.admin_key
                 await self.output(
-                    *("node", "--test", "--test-force-exit", NODE / "action/test/action.test.mjs"),
+                    *("node", "--test", "--test-force-exit", NODE / "action/test" / tests),
                     ACTION_SERVER=f"127.0.0.1:{cluster.ports[0] + 1}",
                     ACTION_ADMIN_KEY=cluster.admin_key,
                 )

@@ -13,6 +13,19 @@ inputs:
         description: Instead of a lock, the labels of a pool, such as kind=android.
     capacity:
         description: Makes the lock a semaphore with this many permits, and takes one.
+    count:
+        description: How many devices of the pool to take.
+    limits:
+        description: Takes permits of all limits that apply to these pairs, such as repo=web.
+    shared:
+        description: With true, shares the lock with other readers.
+    tolerates:
+        description: The taints to accept, such as freeze="release week".
+    lock-delay:
+        description: How long the next holder waits if the lock is lost. At most 60s.
+    stop:
+        description: When to stop the job's work, as before-expiry, when-lost or never.
+        default: when-lost
     wait:
         description: How long to wait. 0 tries once.
         default: forever
@@ -32,6 +45,13 @@ inputs:
         description: How long to keep the lock after this job, for the owner's next job.
     fence:
         description: Continues the owner's grant with this fencing token, instead of taking the lock.
+    verify:
+        description: The name of a lock that an earlier step took. Fails if it is lost or revoked.
+    release:
+        description: The name of a lock that an earlier step took. Ends the job's hold on it, as the post step would.
+    job-total:
+        description: Tells whether the job is one of a matrix. Do not set it.
+        default: ${{ strategy.job-total }}
     # The runner evaluates defaults again for the post step (actions/runner, ActionRunner.cs).
     job-status:
         description: Tells the post step how the job ended. Do not set it.
@@ -41,6 +61,8 @@ outputs:
         description: Whether the job got the lock, as true or false.
     lock:
         description: The name of the lock or the device.
+    locks:
+        description: With count, the names of all devices, one on each line.
     fence:
         description: The fencing token.
     owner:

@@ -1,12 +1,13 @@
 // Gets the grant. Outdated runs follow the rules of `tenure lock --newest`, so both can share a gate.
 import { setTimeout } from "node:timers/promises";
 import { hasCode } from "../dist/cjs/errors.js";
-import { isThisJob, pathOf } from "./grant.mjs";
+import { isThisJob } from "./files.mjs";
+import { pathOf } from "./grant.mjs";
 import { command, log } from "./runner.mjs";
 
 /** @import { Client } from "../dist/cjs/index.js" */
-/** @import { Grant } from "./grant.mjs" */
 /** @import { Inputs, Run } from "./inputs.mjs" */
+/** @typedef {import("./grant.mjs").Grant & { locks?: string[] }} Claimed */
 
 const GATE_CHECK_MS = 5000;
 /** A run with one of these refusals may not begin, so it must not overtake others. */
@@ -19,21 +20,22 @@ export class Outdated extends Error {
     }
 }
 
-/** @type {(client: Client, inputs: Inputs, signal: AbortSignal) => Promise<Grant>} */
+/** @type {(client: Client, inputs: Inputs, signal: AbortSignal) => Promise<Claimed>} */
 export async function claim(client, inputs, signal) {
-    const { lock, labels, capacity, owner, fence, newest } = inputs;
+    const { lock, labels, limits, owner, fence, newest } = inputs;
     if (lock && owner && fence) {
         if (await client.verify(lock, fence, { signal, unlessRevoked: true })) return { lock, owner, fence };
         throw new Error(`the lock ${lock} has ended or was revoked since the earlier job: run all jobs again`);
     }
     const path = lock ? `${pathOf(lock)}&explain=true` : "locks?explain=true";
-    const body = lock ? { owner, capacity, permits: capacity && 1 } : { owner, labels, any: "first" };
+    const body = { ...termsOf(inputs), ...(labels && { labels, any: "first" }) };
+    const wanted = lock ?? labels ?? limits;
     /** @type {{ code?: string, holders?: { holder: string, fence: number }[] }} */
     const { code = "", holders = [] } = await client.request("POST", path, { body, signal });
     if (code === "held" && inputs.wait === Infinity && holders.length > 0 && holders.every(isThisJob))
-        throw new Error(`an earlier step holds ${lock ?? labels} until this job ends: take it only once`);
+        throw new Error(`an earlier step holds ${wanted} until this job ends: take it only once`);
     if (newest && !BARRIERS.includes(code)) await passGate(client, newest, signal);
-    if (holders.length > 0) log(`${lock ?? labels} is held by ${holders.map(({ holder }) => holder).join(", ")}`);
+    if (holders.length > 0) log(`${wanted} is held by ${holders.map(({ holder }) => holder).join(", ")}`);
     if (!newest) return take(client, inputs, signal);
 
     const controller = new AbortController();
@@ -49,12 +51,22 @@ export async function claim(client, inputs, signal) {
     }
 }
 
-/** @type {(client: Client, inputs: Inputs, signal: AbortSignal) => Promise<Grant>} */
-async function take(client, { lock, labels = "", capacity, owner, ttl, wait, holder }, signal) {
-    const options = { owner, ttl, wait, signal, renew: false, fields: { holder } };
-    const held = await (lock ? client.lock(lock, { ...options, capacity }) : client.lockFromPool(labels, options));
+/** @type {(client: Client, inputs: Inputs, signal: AbortSignal) => Promise<Claimed>} */
+async function take(client, inputs, signal) {
+    const { lock, labels, limits = "", ttl, wait, holder, lockDelay } = inputs;
+    const options = { ttl, wait, lockDelay, signal, renew: false, fields: { holder, ...termsOf(inputs) } };
+    let held;
+    if (lock) held = await client.lock(lock, options);
+    else if (labels) held = await client.lockFromPool(labels, options);
+    else held = await client.limits(limits, options);
     command("add-mask", held.token);
-    return { lock: held.name, fence: held.fence, token: held.token };
+    return { lock: held.name, fence: held.fence, token: held.token, locks: held.names };
+}
+
+/** The fields that a claim and its dry run share.
+ * @param {Inputs} inputs */
+function termsOf({ owner, capacity, count, limits, tolerates, isShared }) {
+    return { owner, capacity, permits: capacity && 1, count, limits, tolerates, mode: isShared ? "shared" : undefined };
 }
 
 /** @type {(client: Client, run: Run, signal: AbortSignal) => Promise<void>} */

@@ -10,8 +10,12 @@ import { command, input, variable } from "./runner.mjs";
 
 /** A renewal needs time to try several servers, for 2 s each. */
 const LEASE_MS = { min: 10_000, max: 30 * DAY_MS };
+const LOCK_DELAY_MS_MAX = 60_000;
 const HOLDER_BYTES_MAX = 128;
-const NEEDS = { capacity: ["lock"], keep: ["owner"], fence: ["lock", "owner"] };
+const NEEDS = { capacity: ["lock"], count: ["labels"], keep: ["owner"], fence: ["lock", "owner"] };
+const CLAIM_OPTIONS = ["tolerates", "shared", "limits", "lock-delay"];
+const ONLY_TO_HOLD = ["lock", "labels", "capacity", "count", "newest", "owner", "keep", "fence", ...CLAIM_OPTIONS];
+const EXCLUDES = { fence: CLAIM_OPTIONS, verify: ["release", ...ONLY_TO_HOLD], release: ONLY_TO_HOLD };
 const CLIENT_VARIABLE = /^(INPUT_(ENDPOINTS|API-KEY|ZONE)|TENURE_.*|HOME|USERPROFILE|XDG_CONFIG_HOME)$/i;
 
 /** @typedef {ReturnType<typeof readInputs>} Inputs */
@@ -49,26 +53,39 @@ export function restoreClientVariables(saved) {
     Object.assign(process.env, saved);
 }
 
+export function refuseConflicts() {
+    for (const [name, others] of Object.entries(EXCLUDES)) {
+        const other = input(name) && others.find(input);
+        if (other) throw new Error(`${other} has no effect with ${name}: leave one of them out`);
+    }
+}
+
 export function readInputs() {
     const lock = input("lock");
     const labels = input("labels");
-    if (!lock === !labels) throw new Error("give exactly one of the inputs lock and labels");
+    const limits = input("limits");
+    if ((lock && labels) || !(lock ?? labels ?? limits))
+        throw new Error("give exactly one of the inputs lock, labels, verify and release, or only limits");
     if (lock?.includes("\n")) throw new Error("lock has several lines: use one step for each lock");
     for (const [name, others] of Object.entries(NEEDS)) {
         if (input(name) && !others.every(input)) throw new Error(`${name} needs ${others.join(" and ")} too`);
     }
-    const ifOutdated = input("if-outdated");
-    if (ifOutdated && !["fail", "skip"].includes(ifOutdated))
-        throw new Error(`if-outdated is "${ifOutdated}": write fail or skip`);
     return {
         lock,
         labels,
+        limits,
+        count: optional("count", positive),
+        tolerates: input("tolerates"),
+        isShared: choice("shared", ["true", "false"]) === "true",
+        lockDelay: optional("lock-delay", delayMillis),
+        stop: choice("stop", ["before-expiry", "when-lost", "never"]) ?? "when-lost",
+        isMatrix: Number(input("job-total")) > 1,
         capacity: optional("capacity", positive),
         wait: optional("wait", duration) ?? Infinity,
         ttl: optional("ttl", leaseMillis) ?? 30_000,
         holder: input("holder") ?? runUrl().slice(-HOLDER_BYTES_MAX),
         newest: optional("newest", parseRun),
-        skipsOutdated: ifOutdated === "skip",
+        skipsOutdated: choice("if-outdated", ["fail", "skip"]) === "skip",
         owner: input("owner"),
         keep: optional("keep", leaseMillis),
         fence: optional("fence", positive),
@@ -105,6 +122,21 @@ function leaseMillis(name, text) {
     const ms = duration(name, text);
     if (ms >= LEASE_MS.min && ms <= LEASE_MS.max) return ms;
     throw new Error(`${name} is "${text}": give a time from 10s to 30d`);
+}
+
+/** @type {(name: string, text: string) => number} */
+function delayMillis(name, text) {
+    const ms = duration(name, text);
+    if (ms <= LOCK_DELAY_MS_MAX) return ms;
+    throw new Error(`${name} is "${text}": give a time of at most 60s`);
+}
+
+/** @type {<const T extends string>(name: string, values: T[]) => T | undefined} */
+function choice(name, values) {
+    const text = input(name);
+    const value = values.find((it) => it === text?.toLowerCase());
+    if (text && !value) throw new Error(`${name} is "${text}": write ${values.join(" or ")}`);
+    return value;
 }
 
 /** @type {(name: string, text: string) => Run} */

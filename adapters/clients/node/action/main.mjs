@@ -1,4 +1,4 @@
-// The main step: takes the lock, and leaves a process behind that renews it.
+// The main step: takes the lock, and leaves a process behind that renews it. Or it verifies or releases a lock.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync, writeFileSync } from "node:fs";
@@ -7,15 +7,22 @@ import { fileURLToPath } from "node:url";
 import { hasCode } from "../dist/cjs/errors.js";
 import { directories } from "../dist/cjs/net/directory.js";
 import { Outdated, claim, passGate } from "./claim.mjs";
-import { newFiles, release, renew } from "./grant.mjs";
-import { clientVariables, connect, readInputs } from "./inputs.mjs";
-import { cancellation, command, failStep, findWorker, log, messageOf, save } from "./runner.mjs";
+import { newFiles, statesOf } from "./files.mjs";
+import { finish, verify } from "./finish.mjs";
+import { release, renew } from "./grant.mjs";
+import { clientVariables, connect, readInputs, refuseConflicts } from "./inputs.mjs";
+import { findProcess } from "./processes.mjs";
+import { cancellation, command, failStep, findWorker, input, log, messageOf, save } from "./runner.mjs";
+
+const CANNOT_STOP =
+    "if the lock is lost, a running step cannot be stopped on this system: " +
+    "let the protected system check the fencing token, or use a Linux runner with /proc";
 
 /**
- * Returns after the first renewal. The renewer has none of the step's streams, or the runner would wait 5 s and kill
+ * Returns its ID after the first renewal. It has none of the step's streams, or the runner would wait 5 s and kill
  * the step's process tree (ProcessInvoker.cs). It is detached, or on Windows it would end with this process.
  * It inherits RUNNER_TRACKING_ID, by which the runner kills it after the job on all systems (JobExtension.cs).
- * @type {(state: import("./grant.mjs").State, signal: AbortSignal) => Promise<void>}
+ * @type {(state: import("./grant.mjs").State, signal: AbortSignal) => Promise<number>}
  */
 async function startRenewer(state, signal) {
     const errors = openSync(state.logFile, "ax", 0o600);
@@ -31,6 +38,7 @@ async function startRenewer(state, signal) {
         if (event !== "renewed")
             throw new Error(`cannot renew the lock: ${readFileSync(state.logFile, "utf8").trim()}`);
         log(`the process ${child.pid} renews the lock`);
+        return Number(child.pid);
     } finally {
         if (child.connected) child.disconnect();
         child.unref();
@@ -41,9 +49,12 @@ async function startRenewer(state, signal) {
 async function hold(client, inputs) {
     const worker = findWorker();
     const signal = cancellation(worker);
-    const grant = await claim(client, inputs, signal);
+    const { locks = [], ...grant } = await claim(client, inputs, signal);
     const state = {
         grant,
+        names: [inputs.lock ?? grant.lock, ...locks],
+        stop: inputs.stop,
+        isMatrix: inputs.isMatrix,
         ttl: inputs.ttl,
         keep: inputs.keep,
         worker,
@@ -55,24 +66,31 @@ async function hold(client, inputs) {
     const renewals = setInterval(() => renew(client, grant, state.ttl, signal).catch(() => {}), state.ttl / 3);
     try {
         if (inputs.newest) await passGate(client, inputs.newest, signal);
-        await startRenewer(state, signal);
-        save("GITHUB_STATE", "lock", JSON.stringify(state));
+        const renewer = findProcess(await startRenewer(state, signal));
+        if (!renewer && state.stop !== "never") command("warning", CANNOT_STOP);
+        const saved = JSON.stringify({ ...state, renewer });
+        writeFileSync(state.stateFile, saved, { mode: 0o600 });
+        save("GITHUB_STATE", "lock", saved);
     } catch (error) {
         // No work has begun under a new grant. Other jobs may rely on a continued one.
-        if (grant.token) await release(client, grant).catch((cause) => command("warning", messageOf(cause)));
-        writeFileSync(state.stopFile, "");
+        try {
+            writeFileSync(state.stopFile, ""); // first, or the renewer could take the release for a loss
+        } finally {
+            if (grant.token) await release(client, grant).catch((cause) => command("warning", messageOf(cause)));
+        }
         throw error;
     } finally {
         clearInterval(renewals);
     }
     save("GITHUB_OUTPUT", "lock", grant.lock);
     save("GITHUB_OUTPUT", "fence", String(grant.fence));
+    if (inputs.count) save("GITHUB_OUTPUT", "locks", locks.join("\n"));
     if (inputs.owner) save("GITHUB_OUTPUT", "owner", inputs.owner);
     save("GITHUB_OUTPUT", "acquired", "true");
     log(`holding ${grant.lock} with the fencing token ${grant.fence}`);
 }
 
-async function main() {
+async function acquire() {
     const client = connect();
     save("GITHUB_OUTPUT", "acquired", "false");
     const inputs = readInputs();
@@ -88,6 +106,19 @@ async function main() {
     } finally {
         await client.close(); // waits until a cancelled claim is withdrawn
     }
+}
+
+async function main() {
+    refuseConflicts();
+    const name = input("verify") ?? input("release");
+    if (!name) return acquire();
+    const states = statesOf(name);
+    if (input("verify")) {
+        for (const state of states) await verify(state, { unlessRevoked: true });
+        return log(`still holding ${name}`);
+    }
+    if (states.length > 1) throw new Error(`several steps hold ${name}: leave the release to the end of the job`);
+    for (const state of states) await finish(state);
 }
 
 await main().catch(failStep);

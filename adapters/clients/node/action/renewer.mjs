@@ -1,38 +1,74 @@
-// Renews a grant in the background, until it ends, the job ends, or the post step stops it.
-import { existsSync } from "node:fs";
+// The background process: keeps a grant until the job is done with it, and stops the work if the grant ends sooner.
+import { existsSync, writeFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
-import { hasCode } from "../dist/cjs/errors.js";
-import { renew } from "./grant.mjs";
-import { connect } from "./inputs.mjs";
-import { cancellation, messageOf, variable } from "./runner.mjs";
+import { DAY_MS, now } from "../dist/cjs/time.js";
+import { Work, findProcess } from "./processes.mjs";
+import { NOTICE_MS, Renewals } from "./renewals.mjs";
+import { CHECK_MS, cancellation, failRunningStep, isAlive, messageOf, variable } from "./runner.mjs";
+import { stopWork } from "./stop.mjs";
 
-const RETRY_MS = 1000;
+/** The longest job, by GitHub's "Usage limits for self-hosted runners". */
+const JOB_MS_MAX = 5 * DAY_MS;
 
-/** @param {import("./grant.mjs").State} state */
-async function keepRenewing({ grant, ttl, worker, members, stopFile }) {
-    const client = connect(members);
-    const signal = cancellation(worker);
-    await renew(client, grant, ttl, signal);
-    process.send?.("renewed");
-    let pause = ttl / 3;
-    for (;;) {
-        await setTimeout(pause, undefined, { signal });
-        if (existsSync(stopFile) || !existsSync(variable("RUNNER_TEMP"))) return;
-        try {
-            await renew(client, grant, ttl, signal);
-            pause = ttl / 3;
-        } catch (error) {
-            if (hasCode(error, "not-held")) return;
-            console.error(messageOf(error));
-            pause = RETRY_MS;
+/** @type {import("./grant.mjs").State} */
+const state = JSON.parse(variable("STATE_lock"));
+const cancelled = cancellation(state.worker);
+const latestEnd = now() + JOB_MS_MAX;
+const isAbandoned = () => cancelled.aborted || now() >= latestEnd || !existsSync(variable("RUNNER_TEMP"));
+const isOver = () => existsSync(state.stopFile) || isAbandoned();
+
+/** @type {(renewals: Renewals) => Promise<import("./renewals.mjs").Loss | undefined>} */
+async function waitForLoss(renewals) {
+    let wasOverdue = false;
+    while (!existsSync(state.stopFile)) {
+        if (renewals.loss) return renewals.loss;
+        if (isAbandoned()) {
+            // While the worker lives, the job may still end within the lease.
+            const mustStop = state.stop === "before-expiry" || (state.worker && !isAlive(state.worker));
+            return mustStop ? { reason: "its renewals ended", killAt: now() + NOTICE_MS.whenLost / 2 } : undefined;
         }
+        const { isOverdue } = renewals;
+        if (isOverdue && !wasOverdue) console.error("no server renewed it within its ttl");
+        wasOverdue = isOverdue;
+        await setTimeout(CHECK_MS);
     }
+    return undefined;
+}
+
+/** A full disk must not keep the work running.
+ * @param {string} reason */
+function recordLoss(reason) {
+    try {
+        writeFileSync(state.lossFile, reason);
+    } catch (error) {
+        console.error(messageOf(error));
+    }
+}
+
+async function guard() {
+    const controller = new AbortController();
+    const renewals = new Renewals(state, AbortSignal.any([cancelled, controller.signal]));
+    await renewals.start();
+    process.send?.("renewed");
+    const loss = await waitForLoss(renewals);
+    controller.abort();
+    if (!loss || state.stop === "never") return;
+    recordLoss(loss.reason);
+    const renewer = findProcess(process.pid);
+    if (renewer) await stopWork(new Work(renewer, state.worker), loss.killAt, isOver);
+    else failRunningStep();
+    do {
+        await setTimeout(CHECK_MS);
+        if (!isAbandoned() && !existsSync(state.lossFile)) recordLoss(loss.reason); // a step has cleaned up
+    } while (!isOver());
 }
 
 // Jobs often end their test servers by the name "node". Only on Linux does the title replace that name.
 if (process.platform === "linux") process.title = "tenure-renewer";
+process.stderr.on("error", () => {}); // its disk may be full
 
-await keepRenewing(JSON.parse(variable("STATE_lock"))).catch((error) => {
+await guard().catch((error) => {
     console.error(messageOf(error));
-    process.exit(1);
+    process.exitCode = 1;
 });
+process.exit();

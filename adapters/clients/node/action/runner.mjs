@@ -1,9 +1,12 @@
 // How a step talks to GitHub's runner. The files *.cs are those of actions/runner 2.336.0.
 import { randomUUID } from "node:crypto";
-import { appendFileSync, readFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, readdirSync } from "node:fs";
 import { EOL } from "node:os";
+import { dirname, join } from "node:path";
 
 const WORKER_CHECK_MS = 500;
+/** How often the action looks at files and processes that it waits for. */
+export const CHECK_MS = 100;
 
 /** Hyphens stay in the variable's name (Handler.cs), and an absent input is empty.
  * @type {(name: string) => string | undefined} */
@@ -48,6 +51,22 @@ export function failStep(error) {
 }
 
 /**
+ * Makes the running step fail, even if it exits with 0. The runner fails a step whose GITHUB_OUTPUT has a line that
+ * sets nothing, and prints that line. It never reads the file of an earlier step again (FileCommandManager.cs).
+ */
+export function failRunningStep() {
+    try {
+        const own = variable("GITHUB_OUTPUT");
+        if (!existsSync(own)) return; // the folder may have passed to the runner's next job
+        const folder = dirname(own);
+        for (const name of readdirSync(folder).filter((it) => it.startsWith("set_output_")))
+            appendFileSync(join(folder, name), `${EOL}Tenure fails this step, because the job has lost a lock${EOL}`);
+    } catch (error) {
+        console.error(`cannot fail the running step: ${messageOf(error)}`);
+    }
+}
+
+/**
  * The ID of the runner's worker process, which lasts for one job and starts its steps. A container, which only
  * Linux has, cannot see it (StepHost.cs), and another parent may end with the step.
  * @returns {number | undefined}
@@ -75,7 +94,7 @@ export function cancellation(worker) {
 }
 
 /** @param {number} pid */
-function isAlive(pid) {
+export function isAlive(pid) {
     try {
         return process.kill(pid, 0); // sends nothing, also on Windows
     } catch {

@@ -31,9 +31,9 @@ const admin = new Client({ endpoints: place.TENURE_ENDPOINTS, apiKey: setting("A
 
 /** Returns the API key.
  * @param {string} user */
-async function addUser(user) {
+async function addUser(user, right = "lock deploy/*") {
     /** @type {{ api_key: string }} */
-    const added = await admin.request("POST", "/v1/users", { body: { user, right: "lock deploy/*" } });
+    const added = await admin.request("POST", "/v1/users", { body: { user, right } });
     return added.api_key;
 }
 
@@ -119,7 +119,8 @@ function endings() {
             const lines = run.log.split("\n").filter((line) => line.includes(secret));
             assert.deepEqual(new Set(lines), new Set([`::add-mask::${secret}`]));
         }
-        assert.doesNotMatch(run.log, /::warning/);
+        if (process.platform === "linux") assert.doesNotMatch(run.log, /::warning/);
+        else assert.match(run.log.match(/::warning.*/g)?.join("\n") ?? "", /^.*cannot be stopped.*$/);
     });
     test("a failed job releases, even if it was to keep the lock", async () => {
         const run = await job({ lock: "deploy/failed", owner: "run", keep: "1h" }).main();
@@ -223,6 +224,58 @@ function claims() {
     });
 }
 
+function claimOptions() {
+    test("a hotfix passes a freeze, and overtakes older runs while it waits", async () => {
+        const lock = "deploy/hotfix";
+        const blocker = await admin.lock(lock);
+        await change(lock, "taint", { set: 'freeze="release week"' });
+        const waiting = job({ lock, tolerates: 'freeze="release week"', newest: "deploy/fixes=2" }).main();
+        await Promise.race([waiting, until(lock, ({ waiting }) => waiting === 1)]);
+        await assert.rejects(change("deploy/fixes", "gate", { fence: 1 }), { code: "fence-behind" });
+        await blocker.release();
+        await (await waiting).post();
+    });
+    test("readers share a lock, whose loss starts its lock delay", async () => {
+        const lock = "deploy/read";
+        const read = () => job({ lock, shared: " True", wait: "0", "lock-delay": "1 min" }).main();
+        const run = await admin.withLock(lock, { shared: true }, read);
+        await change(lock, "force-unlock", { hard: true, reason: "test", fence: Number(run.outputs.fence) });
+        assert.equal((await admin.inspect(lock)).state, "delayed");
+    });
+    test("a job takes several devices, and releases them by any name", async () => {
+        const devices = ["deploy/tablet/1", "deploy/tablet/2"];
+        const sameJob = { RUNNER_TEMP: mkdtempSync(join(root, "temp")) };
+        for (const device of devices) await change(device, "label", { set: "action=tablet" });
+        const run = await job({ labels: "action=tablet", count: "2" }, sameJob).main();
+        assert.deepEqual(run.outputs.locks?.split("\n"), devices);
+        await job({ release: devices[1], keep: "1h" }, sameJob).main({ error: /keep has no effect with release/ });
+        await job({ release: devices[1] }, sameJob).main();
+        for (const device of devices) await assertFree(device);
+        await job({ verify: devices[0] }, sameJob).main({ error: /no earlier step holds/ });
+    });
+    test("a job takes the permits of limits, with or without a lock", async () => {
+        await admin.setLimit("action", "action", 1);
+        const inputs = {
+            limits: "action=web",
+            wait: "0",
+            "api-key": await addUser("action-limited", "lock {action=web, *}"),
+        };
+        const withLock = { ...inputs, lock: "{action=web, part=1}" };
+        const first = await job(inputs).main();
+        await job(withLock).main({ error: /limit/ });
+        await first.post();
+        await (await job(withLock).main()).post();
+    });
+    test("a job of a matrix releases its own grant, but none that it continues", async () => {
+        const inputs = { lock: "deploy/legs", owner: "run", "job-total": "2" };
+        const first = await job(inputs).main();
+        await (await job({ ...inputs, fence: first.outputs.fence }).main()).post();
+        assert.ok(await holds(first));
+        await first.post();
+        await assertFree(inputs.lock);
+    });
+}
+
 function laterUses() {
     test("the post step finds a member when its only address is down", async () => {
         const httpPort = Number(place.TENURE_ENDPOINTS.split(":")[1]) - 1;
@@ -314,6 +367,10 @@ function oddInput() {
             [{ NEWEST: "a=1" }, /another name/],
             [{ NEWEST: "b=1", FENCE: "1", OWNER: "run" }, /no effect/],
             [{ "IF-OUTDATED": "yes" }, /fail or skip/],
+            [{ STOP: "true" }, /before-expiry or/],
+            [{ SHARED: "yes" }, /true or false/],
+            [{ COUNT: "2" }, /count needs labels/],
+            [{ "LOCK-DELAY": "forever" }, /at most 60s/],
         ];
         for (const [given, error] of cases) {
             const inputs = Object.entries({ LOCK: "a", HOLDER: "run", ...given });
@@ -326,5 +383,6 @@ function oddInput() {
 
 describe("the action", { concurrency: true, timeout: 240_000 }, () => {
     describe("lifetimes", { concurrency: true }, lifetimes);
-    for (const group of [endings, claims, laterUses, oddInput]) describe(group.name, { concurrency: 1 }, group);
+    for (const group of [endings, claims, claimOptions, laterUses, oddInput])
+        describe(group.name, { concurrency: 1 }, group);
 });

@@ -9,15 +9,19 @@ import { fileURLToPath } from "node:url";
 /** @typedef {Record<string, string | undefined>} Values */
 
 /** @type {(name: string) => string} */
-const pathOf = (name) => fileURLToPath(new URL(`../${name}`, import.meta.url));
+export const pathOf = (name) => fileURLToPath(new URL(`../${name}`, import.meta.url));
 /** @type {(text: string, pattern: RegExp) => Values} */
-const pairs = (text, pattern) =>
+export const pairs = (text, pattern) =>
     Object.fromEntries([...text.matchAll(pattern)].map(({ groups }) => [groups?.name, groups?.value ?? ""]));
+
+export const FILE_COMMAND = /^(?<name>\w+)<<(.+)\r?\n(?<value>[^]*?)\r?\n\2$/gm;
+/** @type {(path: string) => Values} */
+export const readPairs = (path) => pairs(readFileSync(path, "utf8"), FILE_COMMAND);
 
 const MANIFEST = readFileSync(pathOf("action.yml"), "utf8").split(/^(?:outputs|runs):$/m);
 const DECLARATION = /^ {4}(?<name>[\w-]+):\n.*(\n +default: (?<value>.*))?/gm;
 const SETTING = /(?<name>[\w-]+): (?<value>.*)/g;
-const INPUTS = pairs(MANIFEST[0] ?? "", DECLARATION);
+export const INPUTS = pairs(MANIFEST[0] ?? "", DECLARATION);
 const OUTPUTS = pairs(MANIFEST[1] ?? "", DECLARATION);
 const RUNS = pairs(MANIFEST[2] ?? "", SETTING);
 
@@ -105,10 +109,7 @@ export class Job {
 
     /** @param {string} file */
     #read(file) {
-        return pairs(
-            readFileSync(join(this.#folder, file), "utf8"),
-            /^(?<name>\w+)<<(.+)\r?\n(?<value>[^]*?)\r?\n\2$/gm,
-        );
+        return readPairs(join(this.#folder, file));
     }
 
     /** @type {(step: string, status: string, error?: RegExp, parent?: string) => Promise<Job>} */

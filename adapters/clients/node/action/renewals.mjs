@@ -1,0 +1,81 @@
+// Renews a grant, and decides when its work must stop.
+import { setTimeout } from "node:timers/promises";
+import { hasCode } from "../dist/cjs/errors.js";
+import { now, timerMillis } from "../dist/cjs/time.js";
+import { renew } from "./grant.mjs";
+import { connect } from "./inputs.mjs";
+import { messageOf } from "./runner.mjs";
+
+/** @typedef {{ reason: string, killAt: number }} Loss */
+
+const RETRY_MS = 1000;
+/** The cluster's clock may run fast by 0.05 %, and the runner's slow by as much. */
+const TRUSTED = 0.999;
+/** SIGTERM comes so long before the end, and SIGKILL half as long. By default, a job gets nearly all of its time. */
+export const NOTICE_MS = { beforeExpiry: 4000, whenLost: 1000 };
+
+export class Renewals {
+    #state;
+    #signal;
+    #client;
+    #renewAt = 0;
+    /** The earliest end of the lease. */
+    #expiresAt = Infinity;
+    /** When a revocation takes effect. */
+    #revokedAt = Infinity;
+    #isLost = false;
+
+    /** @param {import("./grant.mjs").State} state
+     * @param {AbortSignal} signal */
+    constructor(state, signal) {
+        this.#state = state;
+        this.#signal = signal;
+        this.#client = connect(state.members);
+    }
+
+    /** Renews, and goes on in the background. An answer that took long leaves no time for work. */
+    async start() {
+        do await this.#renew();
+        while (this.loss && this.#revokedAt === Infinity);
+        void this.#repeat();
+    }
+
+    get isOverdue() {
+        return now() >= this.#expiresAt && this.#revokedAt === Infinity;
+    }
+
+    /** @returns {Loss | undefined} */
+    get loss() {
+        const { stop, ttl } = this.#state;
+        if (this.#isLost) return { reason: "a server said that it is not held", killAt: 0 };
+        if (stop === "never") return undefined;
+        const isEarly = stop === "before-expiry";
+        const end = isEarly ? this.#expiresAt : this.#revokedAt;
+        const notice = isEarly ? Math.min(ttl / 4, NOTICE_MS.beforeExpiry) : NOTICE_MS.whenLost;
+        const reason = this.#revokedAt < Infinity ? "an operator revoked it" : "no server renewed it in time";
+        return now() >= end - notice ? { reason, killAt: end - notice / 2 } : undefined;
+    }
+
+    async #renew() {
+        const { grant, ttl } = this.#state;
+        const sent = now();
+        const { ttl_ms, remaining_ms, revoked_ms } = await renew(this.#client, grant, ttl, this.#signal);
+        this.#renewAt = sent + ttl / 3;
+        this.#expiresAt = sent + Math.min(remaining_ms ?? ttl_ms, revoked_ms ?? Infinity) * TRUSTED;
+        this.#revokedAt = now() + (revoked_ms ?? Infinity);
+    }
+
+    async #repeat() {
+        while (!this.#isLost) {
+            try {
+                await setTimeout(timerMillis(this.#renewAt - now()), undefined, { signal: this.#signal });
+                await this.#renew();
+            } catch (error) {
+                if (this.#signal.aborted) return;
+                this.#isLost = hasCode(error, "not-held", "fence-mismatch");
+                if (!this.#isLost) console.error(`a renewal failed: ${messageOf(error)}`);
+                this.#renewAt = now() + RETRY_MS;
+            }
+        }
+    }
+}
