@@ -5,7 +5,7 @@ import { Cluster } from "./cluster.js";
 import { isHidden, PAGE_MAX } from "./common/api.js";
 import { escapeInvisible, html } from "./common/html.js";
 import { lockTitle, setKnownLimits, viewRoute } from "./common/names.js";
-import { setCurrentUser } from "./common/permissions.js";
+import { setCurrentUser, userZones } from "./common/permissions.js";
 import { Tabs } from "./common/tabs.js";
 import { Events } from "./events.js";
 import { time } from "./format.js";
@@ -116,12 +116,11 @@ function skip(event) {
   document.getElementById("main").focus();
 }
 
-/// The choice of the zone, if there is more than one, with the group of each if there are several.
+/// The choice of the zone, unless `default` is the only one, with the group of each if there are several.
 /// A user who may not see all zones gets those of the user's own rights.
 function Zones({ me, groupList }) {
-  const known = groupList?.groups.flatMap(({ zones }) => zones) ?? [zone, ...(me?.rights ?? []).map((right) => right.zone)];
-  const names = [...new Set(known)].filter((name) => name !== "*");
-  if (names.length < 2) return null;
+  const names = [...new Set([...(groupList?.groups.flatMap(({ zones }) => zones) ?? []), ...userZones()])];
+  if (!(me || groupList) || names.every((name) => name === "default")) return null;
   const go = (event) => (location.search = new URLSearchParams({ zone: event.target.value }));
   const groupOf = (name) => severalGroups(groupList)?.all.find(({ zones }) => zones.includes(name));
   return html`<select aria-label="Zone" value=${zone} onChange=${go}>

@@ -39,7 +39,7 @@ import { now, useAsk, useLive } from "../live.js";
  * }} Item
  * @typedef {{ items: Item[], cursor?: string }} ItemPage
  *
- * @typedef {{ user: string | null, rights: { verb: string, locks: string, zone: string }[] }} Me
+ * @typedef {{ user: string | null, rights: { verb: string, locks: string, zone: string }[], zones?: string[] }} Me
  * @typedef {{ message?: string, detail?: string, code?: string, outcome?: string, holders?: Holder[] }} Problem
  * @typedef {Record<string, string | undefined>} Params The query in the address of a view.
  * @typedef {<Body>(path: string) => Promise<Body>} Request Requests one document.

@@ -1,10 +1,11 @@
 // The dialog of an action. It checks the action by a dry run, asks for confirmation,
 // sends it once, and shows the result.
 
-import { ask, Silence } from "../ask.js";
+import { ask, Silence, zone } from "../ask.js";
 import { wake } from "../live.js";
 import { useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
 import { html } from "./html.js";
+import { userZones } from "./permissions.js";
 
 /**
  * @typedef {import("./api.js").Problem} Problem
@@ -64,7 +65,7 @@ export const RequiredInput = ({ label, ...attributes }) => html`<label class="fi
  * @param {string} [props.dismissLabel]
  * @param {boolean} [props.isGrave] Whether the action cannot be undone.
  * @param {Change} [props.dryRun] Without one, a refusal leaves the inputs open for another try.
- * @param {(fields: Fields) => Promise<string>} props.perform Returns the text of the result.
+ * @param {(fields: Fields) => Promise<unknown>} props.perform Returns the result to show.
  * @param {(reason: string, problem: Problem) => string} props.describeRefusal
  * @param {string} props.whereToCheck Where the user finds the outcome if no answer comes.
  * @param {() => void} props.onClose
@@ -73,7 +74,7 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
   const dialog = useRef(/** @type {HTMLDialogElement | null} */ (null));
   const isSending = useRef(false);
   const [stage, setStage] = useState(dryRun ? "checking" : "ready");
-  const [result, setResult] = useState("");
+  const [result, setResult] = useState(/** @type {unknown} */ (""));
   const [inputError, setInputError] = useState("");
   /** @param {Problem} problem */
   const showProblem = (problem) => setResult(isOutcomeUnknown(problem)
@@ -115,8 +116,9 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
     if (focused === document.body || dialog.current?.contains(focused)) document.getElementById("main")?.focus({ preventScroll: true });
     onClose();
   };
-  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" onClose=${onClosed}>
+  return html`<dialog ref=${dialog} aria-labelledby="dialog-title" aria-describedby="dialog-zone" onClose=${onClosed}>
     <h2 id="dialog-title">${title}</h2>
+    <p id="dialog-zone">${userZones().some((name) => name !== "default") && html`In zone <strong class="name">${zone}</strong>. Other zones are not affected.`}</p>
     ${result ? html`<p role="status">${result}</p><p class="acts"><button onClick=${close}>Close</button></p>` : html`
       <form onSubmit=${submit}>
         <p>${stage === "checking" ? "Checking the effect …" : effect}</p>

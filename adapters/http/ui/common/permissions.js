@@ -15,6 +15,9 @@ export const setCurrentUser = (user) => void (me = user);
 /** A server that requires no key may know no user. */
 export const userName = () => me?.user ?? undefined;
 
+/** The zones in which the user has a permission, and that of the page. */
+export const userZones = () => [...new Set([...(me?.zones ?? []), zone])];
+
 /** The owner of the user's bookings: the user's name, or else the name that was last typed in this browser. */
 export const ownerName = () => /** @type {string} */ (me ? (me.user ?? recall("owner") ?? "") : "");
 

@@ -1,9 +1,10 @@
 // Broken devices and frozen prefixes: who set their taints, and the dialogs that set and remove one.
 
-import { addressOf } from "../../ask.js";
+import { addressOf, ask, withParams } from "../../ask.js";
+import { PAGE_MAX } from "../../common/api.js";
 import { ActionButton, ActionDialog, RequiredInput, sendChange } from "../../common/dialog.js";
 import { html } from "../../common/html.js";
-import { lockTitle, pairsOf, plainValue, prefixPattern, quote, reservedText } from "../../common/names.js";
+import { listPairs, lockTitle, pairsOf, plainValue, prefixPattern, quote, reservedText } from "../../common/names.js";
 import { isPermitted, permittedPrefixes } from "../../common/permissions.js";
 import { PrefixLink } from "../../common/widgets.js";
 import { dayAndTime } from "../../format.js";
@@ -11,11 +12,12 @@ import { useHistory } from "../../history/requests.js";
 import { LockName } from "../../parts.js";
 
 /**
- * @import { Lock } from "../../common/api.js"
+ * @import { Lock, LockPage } from "../../common/api.js"
  * @import { Change, Fields } from "../../common/dialog.js"
  * @import { ClosureBody } from "../../history/claims.js"
  * @import { Result, Scope } from "../../history/requests.js"
  * @typedef {{ lock: string, prefix?: string, name: string, text: string }} Taint With a `prefix`, the lock only inherits or stores it.
+ * @typedef {{ old: string, new: string }} Edited The taints before and after a change.
  */
 
 /**
@@ -56,8 +58,21 @@ export function RepairButton({ lock: { lock, written }, isInList, ...props }) {
     kind=${isInList && !isBroken ? "quiet" : ""} lock=${lock} ...${props} />`;
 }
 
-/** @param {{ change: (fields: Fields) => Change, done: string }} props The others are those of `ActionDialog`. */
-const TaintDialog = ({ change, done, ...props }) => html`<${ActionDialog} perform=${(/** @type {Fields} */ fields) => sendChange(change(fields)).then(() => done)}
+/**
+ * Sends a change, and says what it has replaced or removed: that may differ from what the page showed.
+ * @type {(change: Change, done: string) => Promise<string>}
+ */
+async function editTaints(change, done) {
+  /** @type {Edited} */
+  const edited = await sendChange(change);
+  if (edited.old === edited.new) return `Nothing was changed: the taint was already ${change.form?.remove ? "removed" : "set"}.`;
+  const kept = pairsOf(edited.new);
+  const lost = [...pairsOf(edited.old)].filter(([name, value]) => kept.get(name) !== value);
+  return [done, ...lost.map(([name, value]) => `${kept.has(name) ? "Replaced" : "Removed"} ${name}=${plainValue(value)}.`)].join(" ").trim();
+}
+
+/** @param {{ change: (fields: Fields) => Change, done?: string }} props The others are those of `ActionDialog`, and may replace `perform`. */
+const TaintDialog = ({ change, done = "", ...props }) => html`<${ActionDialog} perform=${(/** @type {Fields} */ fields) => editTaints(change(fields), done)}
   describeRefusal=${(/** @type {string} */ reason) => `Nothing was changed: ${reason}.`} whereToCheck="This page shows whether it has changed." ...${props} />`;
 
 /** @param {{ lock: string, onClose: () => void }} props */
@@ -75,10 +90,51 @@ const RepairedDialog = ({ lock, onClose }) => html`<${TaintDialog} title=${html`
 /** @type {(prefix: string, form: Fields) => Change} */
 const prefixChange = (prefix, form) => ({ path: "/v1/locks:taint", form: { ...form, prefix: prefix || "*" } });
 
+/**
+ * Whether no lock with this prefix has or inherits a taint named `freeze`. A lock names only its longest
+ * tainted prefix, and the user may not see the shorter ones, so any such prefix counts.
+ * @param {string} prefix
+ */
+async function isPlainNameFree(prefix) {
+  /** @type {[LockPage, LockPage, Lock | undefined]} */
+  const [prefixes, paths, outermost] = await Promise.all([
+    ask(withParams("/v1/locks", { selector: "_prefix = any", limit: PAGE_MAX })),
+    ask(withParams("/v1/locks", { prefix, limit: PAGE_MAX })),
+    prefix ? ask(addressOf(quote(prefix))) : undefined,
+  ]);
+  const covered = [...paths.locks, ...prefixes.locks.filter(({ lock }) => reservedText(lock, "_prefix")?.startsWith(prefix))];
+  return !outermost?.tainted_prefix && !prefixes.cursor && !paths.cursor && !covered.some(({ written }) => pairsOf(written?.taints ?? "").has("freeze"));
+}
+
+/**
+ * Sets a taint with a name of its own: it would replace one of the same name on its prefix, and no claim
+ * can tolerate two values of one name.
+ * @param {Fields} fields
+ */
+async function freeze(fields) {
+  const prefix = fields.prefix.trim().replace(/\*$/, "");
+  const reason = quote(fields.reason.trim());
+  const uniqueName = `freeze-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
+  const name = (await isPlainNameFree(prefix).catch(() => false)) ? "freeze" : uniqueName;
+  /** @type {Edited} */
+  let edited = await sendChange(prefixChange(prefix, { set: `${name}=${reason}` }));
+  const replaced = pairsOf(edited.old).get(name);
+  // Another operator has taken the name since the check.
+  if (replaced) {
+    try {
+      edited = await sendChange(prefixChange(prefix, { set: `${name}=${replaced}, ${uniqueName}=${reason}` }));
+    } catch {
+      return `Frozen, but this replaced ${name}=${replaced}. Set that freeze again, unless the Overview lists it.`;
+    }
+  }
+  return html`Frozen. The freeze lasts until someone thaws it. A hotfix needs:
+    <code class="copyable">--tolerates '${listPairs(edited.new).replaceAll("'", "'\\''")}'</code>
+    If its lock has other taints or freezes, add them to this list.`;
+}
+
 /** @param {{ onClose: () => void }} props */
-export const FreezeDialog = ({ onClose }) => html`<${TaintDialog} title="Freeze locks" confirmLabel="Freeze" isGrave done="Frozen. The freeze lasts until someone thaws it."
-    effect="New and waiting claims for these locks are refused, unless they tolerate the freeze. Current holders continue." onClose=${onClose}
-    change=${(/** @type {Fields} */ { prefix, reason }) => prefixChange(prefix.trim().replace(/\*$/, ""), { set: `freeze=${quote(reason.trim())}` })}>
+export const FreezeDialog = ({ onClose }) => html`<${TaintDialog} title="Freeze locks" confirmLabel="Freeze" isGrave perform=${freeze}
+    effect="New and waiting claims for these locks are refused, unless they tolerate the freeze. Current holders continue." onClose=${onClose}>
   <${RequiredInput} label="Locks that begin with" name="prefix" defaultValue=${permittedPrefixes("force")[0]} placeholder="deploy/" autocapitalize="off" />
   <${RequiredInput} label="Reason" name="reason" maxlength="128" placeholder="release week" />
 <//>`;
@@ -86,4 +142,4 @@ export const FreezeDialog = ({ onClose }) => html`<${TaintDialog} title="Freeze 
 /** @param {{ taint: Taint, onClose: () => void }} props */
 export const ThawDialog = ({ taint: { prefix = "", name, text }, onClose }) => html`<${TaintDialog} title=${html`Thaw <span class="name">${prefixPattern(prefix)}</span>?`}
   effect=${html`This removes <code>${text}</code>, and other taints stay. Jobs that were refused do not start again by themselves.`}
-  confirmLabel="Thaw" done="Removed ${text}." change=${() => prefixChange(prefix, { remove: name })} onClose=${onClose} />`;
+  confirmLabel="Thaw" change=${() => prefixChange(prefix, { remove: name })} onClose=${onClose} />`;
