@@ -16,6 +16,7 @@ HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[2]
 PYTHON_TESTS = "adapters/clients/python/tests/test_*.py"
 JAVA_TESTS = "adapters/clients/java/src/test/java/tenure/*Test.java"
+ACTION = "adapters/clients/node/action"
 # Fixtures that reach into a client, such as Go's export_test.go, stay those of this source.
 FROM_RELEASE = (
     "README.md",
@@ -31,11 +32,16 @@ FROM_RELEASE = (
     PYTHON_TESTS,
     JAVA_TESTS,
 )
+# Of the releases that have it. The tests run the steps of the README.
+FROM_RELEASED_ACTION = (f"{ACTION}/README.md", f"{ACTION}/test")
 NOT_FROM_RELEASE = ("adapters/clients/go/export_test.go", "tests/conformance/requirements.txt")
 ONLY_ABOUT_INTERNALS = (
     "adapters/clients/go/internal/**/*_test.go",
     "adapters/clients/java/src/test/java/tenure/internal",
-    *(PYTHON_TESTS.replace("*", name) for name in ("core", "failover", "learned", "settings")),
+    *(
+        PYTHON_TESTS.replace("*", name)
+        for name in ("core", "failover", "learned", "routes", "settings")
+    ),
 )
 NO_CHECKSTYLE_RULES = '<module name="Checker"/>\n'
 
@@ -66,6 +72,13 @@ LANGUAGES = (
         test=r"^    @Test\n(?:.*\n)*?    }\n",
         internal_import=r"^import (?:static )?tenure\.internal\.\S+\.(\w+);\n",
         internal_use=r"\.lease\(\)",
+    ),
+    Language(
+        files=f"{ACTION}/test/*.test.mjs",
+        test=r"^    test\(.*\{\n(?:.*\n)*?    }\);\n",
+        internal_import=r'^import \{(.*)} from "\.\./\w+\.mjs";\n',
+        internal_use=r'import\("\.\./\w+\.mjs"\)',
+        header="/* eslint-disable */\n// @ts-nocheck\n",
     ),
 )
 
@@ -133,7 +146,8 @@ def write_mixed(released: Path, tree: Path) -> None:
     for name in git("ls-files", "-zco", "--exclude-standard").decode().split("\0"):
         if (ROOT / name).is_file():
             copy(ROOT / name, tree / name)
-    for pattern in FROM_RELEASE:
+    of_action = FROM_RELEASED_ACTION if (released / ACTION).exists() else ()
+    for pattern in FROM_RELEASE + of_action:
         for path in list(tree.glob(pattern)):
             remove(path)
         paths = list(released.glob(pattern))
