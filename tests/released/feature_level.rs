@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
-use tenure_tests::release::{Release, SHARING_LEVEL};
+use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL};
 
 /// One of each command, in an order in which all succeed.
 const NEW: [&str; 7] = [
@@ -33,52 +33,78 @@ const OF_LEVEL_5: [&str; 6] = [
 ];
 
 #[test]
+#[ignore = "needs TENURE_RELEASES=all"]
 fn pools_work_during_an_upgrade_and_counts_taints_by_name_and_long_leases_after_it() {
     let new = tenure().as_os_str();
-    let releases = Release::built().into_iter();
-    for release in releases.filter(|it| it.level() == SHARING_LEVEL) {
+    let Some(release) = Release::built_at_level(SHARING_LEVEL) else {
+        return;
+    };
+    let released = release.program();
+    let mut members = Members::new(3);
+    (1..=3).for_each(|member| start(&mut members, member, &released));
+    (1..=3).for_each(|member| wait_until_ready(&members, member));
+    (2..=3).for_each(|member| upgrade(&mut members, member));
+    (1..=3).for_each(|member| wait_until_ready(&members, member));
+    for line in [
+        "write dev/1 --labels kind=android --taints broken=screen",
+        "write dev/2 --labels kind=android",
+        "write dev/3 --labels kind=android",
+        "acquire staging --ttl 8h --owner ann",
+    ] {
+        run_ok(new, members.client(1), line);
+    }
+    // More broken devices than a claim can name sort before the working ones.
+    for number in 0..64 {
+        let line = format!("write dev/0{number} --labels kind=android --taints broken=screen");
+        run_ok(new, members.client(1), &line);
+    }
+    for member in 1..=3 {
+        let server = members.client(member);
+        assert_pool_works(&members, member, released.as_os_str());
+        run_ok(new, server, "verify staging --owner ann --unless-revoked");
+        for view in ["--at now", "--from 1h", "--stats"] {
+            let past = run_ok(new, server, &format!("history staging {view}"));
+            assert!(past.lines().count() > 1, "{view} at {member}: {past}");
+        }
+        for line in OF_LEVEL_5 {
+            let output = run(new, server, line);
+            let errors = String::from_utf8_lossy(&output.stderr);
+            let is_refused = !output.status.success() && errors.contains("upgrade them first");
+            assert!(is_refused, "{line} at {member}: {errors}");
+        }
+    }
+    upgrade(&mut members, 1);
+    (1..=3).for_each(|member| await_latest_level(&members, member));
+    for line in OF_LEVEL_5 {
+        run_ok(new, members.client(1), line);
+    }
+    assert_pool_works(&members, 1, released.as_os_str());
+    let booking = run_ok(released.as_os_str(), members.client(1), "ls long");
+    assert!(booking.contains("29 d"), "{booking}");
+}
+
+#[test]
+fn counts_taints_by_name_and_long_leases_work_during_a_later_upgrade() {
+    for release in Release::built_from_level(COUNTS_LEVEL) {
         let released = release.program();
         let mut members = Members::new(3);
         (1..=3).for_each(|member| start(&mut members, member, &released));
         (1..=3).for_each(|member| wait_until_ready(&members, member));
         (2..=3).for_each(|member| upgrade(&mut members, member));
-        (1..=3).for_each(|member| wait_until_ready(&members, member));
-        for line in [
-            "write dev/1 --labels kind=android --taints broken=screen",
-            "write dev/2 --labels kind=android",
-            "write dev/3 --labels kind=android",
+        let before = [
+            "label dev/1 kind=android",
+            "label dev/2 kind=android",
             "acquire staging --ttl 8h --owner ann",
-        ] {
-            run_ok(new, members.client(1), line);
-        }
-        // More broken devices than a claim can name sort before the working ones.
-        for number in 0..64 {
-            let line = format!("write dev/0{number} --labels kind=android --taints broken=screen");
-            run_ok(new, members.client(1), &line);
-        }
-        for member in 1..=3 {
-            let server = members.client(member);
-            assert_pool_works(&members, member, released.as_os_str());
-            run_ok(new, server, "verify staging --owner ann --unless-revoked");
-            for view in ["--at now", "--from 1h", "--stats"] {
-                let past = run_ok(new, server, &format!("history staging {view}"));
-                assert!(past.lines().count() > 1, "{view} at {member}: {past}");
-            }
-            for line in OF_LEVEL_5 {
-                let output = run(new, server, line);
-                let errors = String::from_utf8_lossy(&output.stderr);
-                let is_refused = !output.status.success() && errors.contains("upgrade them first");
-                assert!(is_refused, "{line} at {member}: {errors}");
+        ];
+        // Each program talks to a server of the other version.
+        for (member, program) in [(1, tenure()), (2, released.as_path())] {
+            wait_until_ready(&members, member);
+            let succeeds = |line: &str| run_ok(program.as_os_str(), members.client(member), line);
+            succeeds(&format!("zone add at-{member}"));
+            for line in before.iter().chain(&OF_LEVEL_5) {
+                succeeds(&format!("--zone at-{member} {line}"));
             }
         }
-        upgrade(&mut members, 1);
-        (1..=3).for_each(|member| await_latest_level(&members, member));
-        for line in OF_LEVEL_5 {
-            run_ok(new, members.client(1), line);
-        }
-        assert_pool_works(&members, 1, released.as_os_str());
-        let booking = run_ok(released.as_os_str(), members.client(1), "ls long");
-        assert!(booking.contains("29 d"), "{booking}");
     }
 }
 

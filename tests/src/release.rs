@@ -10,6 +10,8 @@ pub const USERS_LEVEL: u8 = 2;
 pub const GROUPS_LEVEL: u8 = 3;
 /// The level of the first release with owners, freezes, rates and `client.toml`.
 pub const SHARING_LEVEL: u8 = 4;
+/// The level of the first release with counts, long leases and the removal of zones.
+pub const COUNTS_LEVEL: u8 = 5;
 
 /// A released version.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -76,6 +78,18 @@ impl Release {
         let mut releases = Self::all_from_level(level);
         releases.retain(|release| built.contains(release));
         releases
+    }
+
+    /// The one of [`Release::built`] with this level, for a test of what it lacks. `None` if
+    /// `TENURE_SKIP` has `releases`.
+    ///
+    /// # Panics
+    ///
+    /// As that function, or it has only other releases, so the test would check nothing.
+    pub fn built_at_level(level: u8) -> Option<Self> {
+        let release = *Self::built_from_level(level).first()?;
+        assert_eq!(release.level, level, "set TENURE_RELEASES=all");
+        Some(release)
     }
 
     /// The abbreviated commit, which names the release.

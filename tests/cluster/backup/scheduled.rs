@@ -81,10 +81,9 @@ fn the_permission_backup_allows_backups_and_nothing_else() {
 #[test]
 #[ignore = "needs TENURE_RELEASES=all"]
 fn the_permission_is_refused_while_a_server_could_not_read_it() {
-    let Some(&release) = Release::built_from_level(GROUPS_LEVEL).first() else {
+    let Some(release) = Release::built_at_level(GROUPS_LEVEL) else {
         return;
     };
-    assert_eq!(release.level(), GROUPS_LEVEL, "set TENURE_RELEASES=all");
     let mut members = Members::new(2);
     let start_released = |members: &mut Members, member| {
         let mut released = Command::new(release.program());

@@ -1,7 +1,7 @@
 //! `tenure zone rm`.
 
 use super::*;
-use tenure_tests::release::GROUPS_LEVEL;
+use tenure_tests::release::{COUNTS_LEVEL, GROUPS_LEVEL};
 
 impl Groups {
     pub(super) fn assert_zone_stays(&self, zone: &str, reason: &str) {
@@ -98,7 +98,7 @@ fn a_later_zone_has_no_history_of_the_removed_one() {
 }
 
 #[test]
-fn a_released_group_prevents_a_removal_and_gets_short_lived_keys() {
+fn a_released_group_gets_short_lived_keys_and_prevents_a_removal_that_it_cannot_read() {
     for release in Release::built_from_level(GROUPS_LEVEL) {
         let mut groups = Groups::home_on(Machines::Loopback(Vec::new()), &release.program(), &[]);
         groups.add_group("perth", 1);
@@ -108,7 +108,14 @@ fn a_released_group_prevents_a_removal_and_gets_short_lived_keys() {
         groups.wait_until_ready(1);
         groups.upgrade(HOME);
         groups.wait_for_latest_level(HOME);
-        groups.assert_zone_stays("typo", "version 0.4");
+        if release.level() < COUNTS_LEVEL {
+            groups.assert_zone_stays("typo", "version 0.4");
+        } else {
+            groups.operate(HOME, "zone shop state=draining");
+            wait_until("the released group gives up its zone", || {
+                groups.try_operate(HOME, "zone rm shop").status.success()
+            });
+        }
         let (_, warning) = groups.operate(HOME, "user add ci --ttl 14d");
         assert!(!warning.contains("lacks this change"), "{warning}");
         groups.upgrade(1);

@@ -8,7 +8,7 @@ import proxies
 from api import Json, until
 from scene import LONG, Call, Client, Scene, refused, safe
 
-from .rules import heavy, http_only, needs, tls_only
+from .rules import heavy, http_only, needs, tls_only, with_earlier_release
 
 PAIRS = '{url="http://a/b"}'
 NAMES = (
@@ -74,6 +74,7 @@ async def each_name_is_one_lock_on_every_way(s: Scene) -> None:
 
 
 @heavy
+@with_earlier_release
 @needs("nginx", "releases")
 @http_only
 @tls_only

@@ -6,7 +6,7 @@ import time
 from api import until
 from scene import LONG, Refused, Scene, refused, safe
 
-from .rules import case, http_only, needs, timed
+from .rules import case, http_only, needs, timed, with_earlier_release
 
 # The last release whose pools have no count.
 WITHOUT_COUNTS = "f185e645"
@@ -100,6 +100,7 @@ async def a_claim_for_two_of_a_pool_waits_and_renews_and_releases_both(s: Scene)
     assert [(await s.view(name))["state"] for name in names] == ["free", "held", "free"]
 
 
+@with_earlier_release
 @needs("releases")
 @case
 async def an_older_server_grants_one_lock_of_a_pool_and_refuses_two(s: Scene) -> None:

@@ -19,6 +19,7 @@ PLAIN_ONLY: list[Case] = []
 SLOW: list[Case] = []
 TIMED: list[Case] = []
 TLS_ONLY: list[Case] = []
+UNBUILT: list[Case] = []
 # A holder that has not reported its loss for so long never will.
 LOSS_SECONDS = 60
 
@@ -72,6 +73,13 @@ def needs(*words: str) -> Callable[[Case], Case]:
     return mark
 
 
+def with_earlier_release(function: Case) -> Case:
+    """Plays a marked case only with `TENURE_RELEASES=all`: its server precedes the last release."""
+    if os.environ.get("TENURE_RELEASES") != "all":
+        UNBUILT.append(function)
+    return function
+
+
 def not_for(*drivers: str) -> Callable[[Case], Case]:
     """Keeps a case, which needs another mark too, from drivers whose clients lack its subject."""
 
@@ -87,7 +95,7 @@ http_only = not_for("rust")
 
 def tls_choices(case: Case, client: Installed, turn: int) -> list[bool]:
     """Half of the plays use TLS, by the case's name and the client's turn. `FULL` plays both."""
-    if (case, client.name) in LEFT_OUT:
+    if (case, client.name) in LEFT_OUT or case in UNBUILT:
         return []
     if case in OF_README and not client.programs:
         return []
