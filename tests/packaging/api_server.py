@@ -16,8 +16,10 @@ from containers import folder, run
 from control_plane import CHART, Namespace, attempt, start_kubernetes, until
 
 MANIFESTS = Path("adapters/packaging/kubernetes.yaml")
-RELEASES = ["67d7e9d2", "f0103468", "f185e645"]
+RELEASES = ["67d7e9d2", "f0103468", "f185e645", "3d428976"]
 RELEASES_WITH_CHART = RELEASES[2:]
+# Its chart has the policy with `rollout.automatic`, and no alerts by default.
+FIRST_WITH_CHART = RELEASES_WITH_CHART[0]
 
 
 def test_the_policy_waits_for_a_pod_that_is_down_and_leaves_another_release_alone() -> None:
@@ -112,10 +114,15 @@ def with_released_chart(name: str, release: str, values: str) -> Namespace:
 
 def test_a_released_chart_is_upgraded_with_its_old_defaults_and_keeps_its_policy() -> None:
     for release in RELEASES_WITH_CHART:
-        shop = with_released_chart("automatic", release, "rollout.automatic=true")
+        is_first = release == FIRST_WITH_CHART
+        policy = "rollout.automatic=true" if is_first else "rollout.admissionPolicy=true"
+        shop = with_released_chart("automatic", release, policy)
         security = shop.pods()["tenure-0"]["spec"]["securityContext"]
-        done = shop.try_helm("image=tenure:next")
-        assert done.returncode == 0 and "This release has no alerts" in done.stdout, done
+        # Only the admin of the whole cluster can keep `rollout.admissionPolicy` on.
+        user = [] if is_first else [f"--kubeconfig={os.environ['KUBECONFIG']}"]
+        done = shop.try_helm(*user, "image=tenure:next")
+        assert done.returncode == 0, done
+        assert ("This release has no alerts" in done.stdout) == is_first, done
         shop.finish_update("tenure:next")
         assert shop.pods()["tenure-0"]["spec"]["securityContext"] == security
         assert shop.objects("cronjobs")

@@ -11,6 +11,9 @@ const LATER_MS: f64 = 600_000.0;
 /// Fields that a server measures from its own start.
 const NOT_STORED: [&str; 2] = ["last_heard_ms", "lag_ms"];
 
+/// The whole lengths of grants and closures that the stored histories leave open.
+const UNFINISHED: [&str; 2] = [".overlap.held.longest_ms", ".overlap.closed.longest_ms"];
+
 /// Sentences for people that a release wrote differently.
 const REWORDED: [(&str, &str); 1] = [(
     "nothing but a release ends it: if its holder is lost, an operator has to take it; `expires` gives it an end",
@@ -30,7 +33,8 @@ pub(crate) fn assert_includes(location: &str, old: &Value, new: &Value) {
                 let Some(new) = new.get(name) else {
                     panic!("{location} is gone: it was {old}");
                 };
-                if is_past_event && name == "age_ms" {
+                let is_unfinished = UNFINISHED.iter().any(|it| location.ends_with(it));
+                if is_unfinished || (is_past_event && name == "age_ms") {
                     // It grows with the time of day, also while no server runs.
                     assert!(new.as_u64() >= old.as_u64(), "{location}: {old}, {new}");
                 } else if name == "now" {

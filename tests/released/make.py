@@ -272,6 +272,62 @@ def shared(server: Server) -> None:
         wait(name, "/v1/locks", "any=first&labels=kind=android")
 
 
+def pooled(server: Server) -> None:
+    """Long leases, labels and taints by name, and a pool with counts that are held and that wait."""
+    def post(name: str, target: str, body: str, status: int = 200) -> dict:
+        return server.ask(name, status, "POST", target, body, Idempotency_Key=name.replace(" ", "-"))
+
+    post("booked for a month", "/v1/locks/lab/1", "holder=ann&owner=ann&ttl=30d")
+    token = post("booked for a day", "/v1/locks/lab/2", f"holder=ann&ttl={DAY}")["token"]
+    server.ask("extended", 200, "PATCH", "/v1/locks/lab/2?ttl=7d", Lock_Token=token)
+    for number in range(1, 5):
+        post(f"tablet {number}", f"/v1/locks/tablet/{number}:label", "set=kind=tablet,loaner=yes")
+    post("no loaner", "/v1/locks/tablet/1:label", "remove=loaner")
+    post("broken tablet", "/v1/locks/tablet/4:taint", "set=broken=screen,charging=yes")
+    pool = "any=first&labels=kind=tablet&holder=ann&ttl=30d"
+    post("has two tablets", "/v1/locks", f"{pool}&count=2&owner=qa")
+    post("has a third tablet", "/v1/locks", f"{pool}&owner=qa")
+    for name in ["waits for two tablets", "waits for two more"]:
+        post(name, "/v1/locks", f"{pool}&count=2&wait={DAY}&async=true", 202)
+    post("frozen by name", "/v1/locks:taint", "prefix=release/&set=freeze=audit,holiday=yes")
+    post("refused in a freeze", "/v1/locks/release/web", "holder=ann", 409)
+
+
+def configured(server: Server) -> None:
+    """A removed zone, an election timeout, a short-lived key, and a stricter override of a used rate."""
+    server.ask("zone to remove", 200, "PUT", "/v1/zones/gone", "by=ann")
+    token = server.ask("in removed zone", 200, "POST", f"/v1/zones/gone/locks/till?holder=ann&ttl={DAY}")["token"]
+    server.ask("emptied zone", 200, "DELETE", "/v1/zones/gone/locks/till", Lock_Token=token)
+    server.ask("drained zone", 200, "PUT", "/v1/zones/gone", "state=draining&by=ann")
+    server.ask("removed zone", 200, "DELETE", "/v1/zones/gone?by=ann")
+    server.ask("election timeout", 200, "PATCH", "/v1/config", "election_timeout=400ms&by=ann")
+    server.ask("short-lived key", 200, "POST", "/v1/users", "user=guest&right=lock lab/*&ttl=14d&by=ann")
+    server.ask("wide rate", 201, "PUT", "/v1/limits/calls", "group=caller&max=2&per=20h")
+    for number in range(2):
+        grant = server.ask(f"call {number}", 200, "POST", "/v1/locks", f"limits=caller=ann&holder=ann&ttl={DAY}")
+        server.ask(f"called {number}", 200, "DELETE", grant["location"], Lock_Token=grant["token"])
+    server.ask("stricter rate", 201, "PUT", "/v1/limits/calls/overrides/ann", "group=caller=ann&max=1")
+
+
+def ended_waits(server: Server) -> None:
+    """The commands of a wait that a newer run overtook, and of an offer whose client must ask again."""
+    def waiting_ms() -> int:
+        return sum(it["waiting_ms"] for it in server.raw("GET", "/v1/locks/site")[1]["waiters"])
+
+    token = server.ask("blocks runs", 200, "POST", f"/v1/locks/site?holder=ann&ttl={DAY}")["token"]
+    endpoint = f"{server.address[0]}:{server.address[1] + 1}"
+    run = subprocess.Popen([BINARY, "lock", "site", "--newest", "runs=1", "--holder", "bob", "--endpoints", endpoint, "--", "true"])
+    until("the run waits", waiting_ms)
+    server.ask("newer run", 200, "POST", "/v1/locks/runs:gate", "fence=2")
+    assert run.wait() == 73
+    claim = f"/v1/locks/site?holder=carol&ttl={DAY}&wait={DAY}&ask_again=20s"
+    server.begin("POST", claim, Idempotency_Key="asks-again")
+    until("its request is old", lambda: waiting_ms() > 1000)
+    server.ask("makes an offer", 200, "DELETE", "/v1/locks/site", Lock_Token=token)
+    assert server.open.pop().recv(4096).startswith(b"HTTP/1.1 202")
+    server.ask("asks again", 200, "POST", claim, Idempotency_Key="asks-again")
+
+
 def waiters(server):
     """Claims that wait; each lock is held already."""
     def wait(name, target, body=None, **headers):
@@ -355,7 +411,7 @@ def alone(folder):
     data = f"{folder}/data"
     server = Server(("127.0.0.1", PORT), data, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", data])
     server.wait_until_ready()
-    for part in [holders, sessions, written, queued, shared, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, shared, pooled, configured, ended_waits, waiters, connected, lately]:
         part(server)
     with open(f"{DATA}/openapi.json", "w", encoding="utf-8") as file:
         json.dump(server.raw("GET", "/openapi.json")[1], file, separators=(",", ":"))
@@ -367,7 +423,7 @@ def behind_a_snapshot(folder):
     old, data, secret = f"{folder}/old", f"{folder}/data", f"{folder}/secret"
     first = Server(("127.0.0.1", PORT), old, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", old])
     first.wait_until_ready()
-    for part in [holders, sessions, written, queued, shared, waiters]:
+    for part in [holders, sessions, written, queued, shared, pooled, configured, ended_waits, waiters]:
         part(first)
     fill(first, 2)
     # The log before the first snapshot is gone a moment later, and a newcomer needs the second.
@@ -406,7 +462,7 @@ def three(folder):
         servers.append(Server((MEMBERS, 7600 + 10 * (member - 1)), data, ["--config", file]))
     for server in servers:
         server.wait_until_ready()
-    for part in [holders, sessions, written, queued, shared, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, shared, pooled, configured, ended_waits, waiters, connected, lately]:
         part(servers[0])
     names = [f"data-{m}" for m in members] + [f"{m}.toml" for m in members] + ["token.key"]
     keep("three", servers, [f"{folder}/{name}" for name in names])
@@ -419,7 +475,7 @@ def frames(folder):
     lines = []
     with open(f"{HERE}/../vectors/client_requests.txt", encoding="ascii") as requests:
         golden = [line.split() for line in requests if not line.startswith("#")]
-    for file in ["client_work.txt", "client_level_4.txt"]:
+    for file in ["client_work.txt", "client_level_4.txt", "client_level_5.txt"]:
         with open(f"{HERE}/../vectors/{file}", encoding="ascii") as pairs:
             golden += [line.split() for line in pairs if not line.startswith("#")][::2]
     for number, (name, request) in enumerate(golden, 1):
@@ -477,6 +533,7 @@ def commands(folder):
                 short_words += ([short, VALUES[value]] if value else [short]) if short else []
         # What stands for itself comes after the flags, up to a command to run.
         free = re.sub(r"<--.*?> (?=<)|--\S+ <\S+>", "", usage.split(" -- ")[0])
+        free = free.replace("<CHANGE>", "<NAME=VALUE>")  # of a label or taint, and no number
         free = [VALUES[value] for value in re.findall(r"[<\[]([A-Z=]+)[>\]]", free) if value != "OPTIONS"]
         for line in [words, short_words]:
             if line != verbs or line is words:

@@ -56,6 +56,33 @@ def add_events(cluster: Cluster, key: str, zone: str, suffix: str) -> str:
     return run(f"acquire held/{suffix} --holder ann --ttl 24h")
 
 
+def add_closures(cluster: Cluster, key: str, zone: str) -> None:
+    """Causes a freeze that refuses a claim and ends, a lasting taint, and a minimum time."""
+
+    def run(line: str) -> None:
+        cluster.run("--zone", zone, *line.split(), api_key=key)
+
+    run("taint deploy/* freeze=audit")
+    try:
+        run("acquire deploy/web --holder ann")
+    except subprocess.CalledProcessError as error:
+        assert error.returncode == 73
+    run("taint deploy/* freeze-")
+    run("taint phone/1 broken=screen")
+    run("lock nightly --at-least 20h --holder ann -- true")
+
+
+def remove_zone(cluster: Cluster, key: str) -> str:
+    """Uses the zone `gone` in `perth`, and removes it. Returns its last token."""
+    cluster.run("zone", "gone", "group=perth")
+    lock = ["till", "--zone", "gone"]
+    token = cluster.run("acquire", *lock, "--holder", "ann", api_key=key)
+    cluster.run("release", *lock, "--token", token, api_key=key)
+    cluster.run("zone", "gone", "state=draining")
+    cluster.run("zone", "rm", "gone")
+    return token
+
+
 def servers_time() -> str:
     """The time of day that the servers have."""
     return subprocess.check_output(["date", "-u", "+%FT%T.%3NZ"], text=True).strip()
@@ -71,9 +98,12 @@ def write(cluster: Cluster) -> None:
     tokens = {"held/home": add_events(cluster, key, "default", "home")}
     tokens["held/before"] = add_events(cluster, key, "shop", "before")
     add_events(cluster, key, "office", "office")
+    for zone in ("office", "shop"):
+        add_closures(cluster, key, zone)
     add_group(cluster, "perth")
     cluster.run("group", "move", "default", "shop", "--to", "perth")
     tokens["held/after"] = add_events(cluster, key, "shop", "after")
+    tokens["removed"] = remove_zone(cluster, key)
     keys = {"admin": key, "invitation": add_group(cluster, "oslo")}
     end = servers_time()
     wait_until(
@@ -90,6 +120,7 @@ def write(cluster: Cluster) -> None:
             f"--reserved --from {start} --to {end}",
             f"--holders --from {start} --to {end}",
             f"--waits --from {start} --to {end}",
+            f"--closed --from {start} --to {end}",
             f"--stats --from {start} --to {end}",
             f"--at {end}",
         )

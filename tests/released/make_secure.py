@@ -133,6 +133,16 @@ def add_sharing(cluster: Cluster, keys: dict[str, str]) -> None:
     keys["backup"] = cluster.run("user", "add", "nightly", "--allow", "backup")
 
 
+def add_pool(cluster: Cluster, keys: dict[str, str]) -> None:
+    """Adds a month's booking of two devices, and the taint of a user with a short-lived key."""
+    keys["lab"] = cluster.run("user", "add", "lab", "--allow", "force phone/*", "--ttl", "14d")
+    for number in range(1, 4):
+        cluster.run("label", f"phone/{number}", "kind=android")
+    cluster.run("taint", "phone/1", "broken=screen", api_key=keys["lab"])
+    booking = "acquire --labels kind=android --count 2 --ttl 30d --owner qa --holder worker"
+    cluster.run(*booking.split(), api_key=keys["worker"])
+
+
 def store(cluster: Cluster, name: str, recording: dict[str, Any]) -> None:
     """Kills the servers, and writes the recording and the current folder."""
     authority = ["curl", "-fsk", f"https://{HOST}:{PORTS[0]}/ca.crt", "-o", "ca.crt"]
@@ -170,6 +180,7 @@ def write_three_servers(cluster: Cluster) -> None:
     keys = add_users(cluster)
     tokens = add_work(cluster, keys)
     add_sharing(cluster, keys)
+    add_pool(cluster, keys)
     cluster.run("snapshot", "save", "tenure.backup")
     looks = {command: cluster.rows(command) for command in LISTS}
     store(cluster, "secure", {"keys": keys, "tokens": tokens, "looks": looks})

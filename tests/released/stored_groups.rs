@@ -6,7 +6,7 @@ use crate::secure_cluster::Cluster;
 use tenure_tests::binary::tenure;
 use tenure_tests::members::wait_until;
 use tenure_tests::network::{add_remote_address, in_network_namespace};
-use tenure_tests::release::{GROUPS_LEVEL, Release};
+use tenure_tests::release::{COUNTS_LEVEL, GROUPS_LEVEL, Release};
 
 /// The locks that `make_groups.py` leaves held, with their zones.
 const HELD: [(&str, &str); 3] = [
@@ -37,7 +37,7 @@ fn groups_open_with_their_history_and_a_waiting_group_takes_a_zone() {
                 let past = admin.succeeds("history --zone shop --from 2020-01-01");
                 past.contains("released/before") && past.contains("released/after")
             });
-            assert_locks_go_on(&cluster);
+            assert_locks_go_on(release, &cluster);
         }
     });
 }
@@ -58,7 +58,7 @@ fn the_backups_of_all_groups_are_restored() {
                 assert_views_unchanged(&cluster, |command| {
                     !command.starts_with("history") && !command.starts_with("group")
                 });
-                assert_locks_go_on(&cluster);
+                assert_locks_go_on(release, &cluster);
             }
         },
     );
@@ -73,7 +73,7 @@ fn assert_views_unchanged(cluster: &Cluster, is_kept: impl Fn(&str) -> bool) {
 }
 
 /// Each stored token releases its lock, and the next holder gets a higher fencing token.
-fn assert_locks_go_on(cluster: &Cluster) {
+fn assert_locks_go_on(release: Release, cluster: &Cluster) {
     let admin = cluster.user(tenure(), "admin");
     let fence = |token: &str| {
         let (digits, _) = token.split_once('.').expect("it is a token");
@@ -85,5 +85,12 @@ fn assert_locks_go_on(cluster: &Cluster) {
         admin.assert_refused(&claim, "held");
         admin.succeeds(&format!("release {lock} --zone {zone} --token {token}"));
         assert!(fence(&admin.succeeds(&claim)) > fence(token));
+    }
+    if release.level() >= COUNTS_LEVEL {
+        admin.assert_refused("acquire phone/1 --zone shop", "broken");
+        admin.assert_refused("acquire till --zone gone", "unknown-zone");
+        admin.succeeds("zone add gone");
+        let last = cluster.store().secret("tokens", "removed");
+        assert!(fence(&admin.succeeds("acquire till --zone gone")) > fence(last));
     }
 }

@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use tenure_tests::binary::tenure;
 use tenure_tests::network::{add_remote_address, in_network_namespace};
-use tenure_tests::release::{Release, SHARING_LEVEL, USERS_LEVEL};
+use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL, USERS_LEVEL};
 use tenure_tests::skip::can_run;
 
 #[test]
@@ -103,5 +103,11 @@ fn check_with_client(release: Release, cluster: &Cluster, client: &Path) {
         let file = store.path("next.backup");
         user("backup").succeeds(&format!("snapshot save {}", file.display()));
         user("backup").assert_refused("acquire other", "forbidden");
+    }
+    if release.level() >= COUNTS_LEVEL {
+        worker.assert_refused("acquire phone/1", "broken");
+        user("lab").succeeds("taint phone/1 broken-");
+        worker.succeeds("release phone/2 --owner qa");
+        worker.succeeds("acquire --labels kind=android --count 3");
     }
 }

@@ -1,13 +1,15 @@
-//! The bookings, freezes, rates and pools that `make.py` has stored keep their effect.
+//! The bookings, freezes, rates, pools and settings that `make.py` has stored keep their effect.
 
 use crate::clients::assert_answer;
+use crate::compare::assert_includes;
 use crate::fixtures::{Server, Store};
 use serde_json::{Value, json};
 use tenure_tests::http::Response;
 use tenure_tests::loopback::private_address;
-use tenure_tests::release::{Release, SHARING_LEVEL};
+use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL};
 
 const HOUR_S: u64 = 3_600;
+const DAY_MS: u64 = 86_400_000;
 
 struct Site {
     server: Server,
@@ -57,8 +59,8 @@ impl Site {
 }
 
 /// Runs a check on the state from a log, and on that from a snapshot.
-fn with_stored_state(check: fn(&Site)) {
-    for release in Release::all_from_level(SHARING_LEVEL) {
+fn with_stored_state(first_level: u8, check: fn(&Site)) {
+    for release in Release::all_from_level(first_level) {
         for name in ["log", "snapshot"] {
             let store = Store::from_release(release, name);
             let server = Server::start_single(&store, private_address()).wait_until_ready();
@@ -69,7 +71,7 @@ fn with_stored_state(check: fn(&Site)) {
 
 #[test]
 fn a_booking_passes_from_its_owner_to_the_one_who_waits() {
-    with_stored_state(|site| {
+    with_stored_state(SHARING_LEVEL, |site| {
         let of_ann = "/v1/locks/staging/1?owner=ann";
         assert_eq!(site.post(of_ann).json()["code"], "owned");
         let released = site.server.request("DELETE", of_ann, &[]);
@@ -82,7 +84,7 @@ fn a_booking_passes_from_its_owner_to_the_one_who_waits() {
 
 #[test]
 fn an_adoption_and_a_minimum_time_last() {
-    with_stored_state(|site| {
+    with_stored_state(SHARING_LEVEL, |site| {
         let by_giver = site.send_with_token("PATCH", site.stored_grant("handed over"));
         assert_eq!(by_giver.json()["code"], "not-held");
         site.release(site.stored_grant("adopted"));
@@ -92,7 +94,7 @@ fn an_adoption_and_a_minimum_time_last() {
 
 #[test]
 fn a_freeze_holds_back_claims_until_it_is_lifted() {
-    with_stored_state(|site| {
+    with_stored_state(SHARING_LEVEL, |site| {
         assert_answer(
             409,
             &json!({"code": "tainted"}),
@@ -111,7 +113,7 @@ fn a_freeze_holds_back_claims_until_it_is_lifted() {
 
 #[test]
 fn a_rate_continues_its_period() {
-    with_stored_state(|site| {
+    with_stored_state(SHARING_LEVEL, |site| {
         let mail = "/v1/locks?limits=sender%3Dann";
         assert_eq!(site.post(mail).status, 200, "one of two permits is left");
         let refused = site.post(mail);
@@ -127,12 +129,75 @@ fn a_rate_continues_its_period() {
 
 #[test]
 fn the_waiters_of_a_pool_get_a_repaired_device_and_a_released_one() {
-    with_stored_state(|site| {
+    with_stored_state(SHARING_LEVEL, |site| {
         site.assert_waits("waits for a device");
         assert_eq!(site.post("/v1/locks/phone/2:write?taints=").status, 200);
         site.assert_granted("waits for a device", "phone/2");
         site.assert_waits("waits for another device");
         site.release(site.stored_grant("has a device"));
         site.assert_granted("waits for another device", "phone/1");
+    });
+}
+
+#[test]
+fn the_waiters_for_two_devices_get_both_at_once() {
+    with_stored_state(COUNTS_LEVEL, |site| {
+        let assert_pair = |claim: &str, [first, second]: [&str; 2]| {
+            let expected = json!({"all": [{"lock": first}, {"lock": second}]});
+            assert_includes(claim, &expected, &site.assert_granted(claim, first));
+        };
+        site.release(site.stored_grant("has a third tablet"));
+        assert_eq!(
+            site.post("/v1/locks/tablet/4:taint?remove=broken").status,
+            200
+        );
+        site.assert_waits("waits for two tablets");
+        assert_eq!(
+            site.post("/v1/locks/tablet/4:taint?remove=charging").status,
+            200
+        );
+        assert_pair("waits for two tablets", ["tablet/3", "tablet/4"]);
+        site.assert_waits("waits for two more");
+        site.release(site.stored_grant("has two tablets"));
+        assert_pair("waits for two more", ["tablet/1", "tablet/2"]);
+    });
+}
+
+#[test]
+fn long_leases_taints_by_name_and_a_stricter_rate_last() {
+    with_stored_state(COUNTS_LEVEL, |site| {
+        for (claim, days) in [
+            ("booked for a month", 30),
+            ("booked for a day", 7),
+            ("asks again", 1),
+        ] {
+            let renewed = site.send_with_token("PATCH", site.stored_grant(claim));
+            assert_answer(200, &json!({"ttl_ms": days * DAY_MS}), &renewed);
+        }
+        for (taint, status) in [("freeze", 409), ("holiday", 200)] {
+            let lifted = site.post(&format!("/v1/locks:taint?prefix=release/&remove={taint}"));
+            assert_eq!(lifted.status, 200, "{lifted:?}");
+            assert_eq!(site.post("/v1/locks/release/web").status, status, "{taint}");
+        }
+        assert_eq!(
+            site.post("/v1/locks?limits=caller%3Dann").json()["code"],
+            "limited"
+        );
+    });
+}
+
+#[test]
+fn a_zone_continues_the_fences_of_a_removed_one_and_refuses_its_tokens() {
+    with_stored_state(COUNTS_LEVEL, |site| {
+        let till = "/v1/zones/gone/locks/till";
+        assert_eq!(site.post(till).status, 404);
+        assert_eq!(
+            site.server.request("PUT", "/v1/zones/gone", &[]).status,
+            200
+        );
+        let (old, new) = (site.stored_grant("in removed zone"), site.post(till).json());
+        assert!(new["fence"].as_u64() > old["fence"].as_u64(), "{new}");
+        let token = [("Lock-Token", old["token"].as_str().expect("it is a grant"))];
+        assert_eq!(site.server.request("DELETE", till, &token).status, 403);
     });
 }
