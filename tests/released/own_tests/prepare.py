@@ -38,6 +38,7 @@ NOT_FROM_RELEASE = ("adapters/clients/go/export_test.go", "tests/conformance/req
 ONLY_ABOUT_INTERNALS = (
     "adapters/clients/go/internal/**/*_test.go",
     "adapters/clients/java/src/test/java/tenure/internal",
+    JAVA_TESTS.replace("*", "Zone"),
     *(
         PYTHON_TESTS.replace("*", name)
         for name in ("core", "failover", "learned", "routes", "settings")
