@@ -8,6 +8,7 @@ the machine's monotonic clock. A slow machine may fail a `timed` case, but never
 from . import leases, retries, waits  # isort: skip
 from . import (
     behind_proxies,
+    bursts,
     claims,
     groups,
     handover,
@@ -26,4 +27,4 @@ from .rules import CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choic
 __all__ = ["CASES", "HEAVY", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
 __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
 __all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
-__all__ += ["withdrawals", "zones"]
+__all__ += ["bursts", "withdrawals", "zones"]

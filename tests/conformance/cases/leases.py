@@ -111,6 +111,43 @@ async def a_holder_that_does_not_renew_stops_first(s: Scene) -> None:
 
 
 @timed
+async def a_lock_that_is_renewed_by_hand_lasts_until_its_holder_hangs(s: Scene) -> None:
+    s.avoid_kills()
+    lock = await (await s.client()).lock(s.name, s.short, renew=False)
+    await lock.then("renew", ttl_ms=2 * s.short)
+    await s.outlasts(lock, s.short)
+    await lock.then("renew")  # for the new ttl
+    await s.outlasts(lock, 2 * s.short)
+    await stops_first(lock, s.rival())
+    await refused(lock.then("renew"), "lost")
+
+
+@timed
+async def a_holder_that_shortens_its_lease_stops_first_without_the_answer(s: Scene) -> None:
+    s.avoid_kills()
+    client = await s.client()
+    lock = await client.lock(s.name, renew=False)
+    await lock.then("renew")
+
+    async def is_shortened() -> bool:
+        return all(holder["remaining_ms"] <= s.short for holder in await s.holders())
+
+    client.network.withhold_answers(is_shortened)
+    lock.then("renew", ttl_ms=s.short)
+    await stops_first(lock, s.rival())
+
+
+@timed
+async def automatic_renewals_follow_a_ttl_that_is_set_by_hand(s: Scene) -> None:
+    s.avoid_kills()
+    lock = await (await s.client()).lock(s.name)
+    await lock.then("renew", ttl_ms=s.short)
+    await s.outlasts(lock, 3 * s.short // 2)
+    assert (await s.holders())[0]["remaining_ms"] <= s.short
+    await lock.then("release")
+
+
+@timed
 async def a_late_answer_does_not_prolong_a_lease(s: Scene) -> None:
     s.avoid_kills()  # a kill would delay the answer for longer than the lease
     client = await s.client()

@@ -25,7 +25,8 @@ LOSS_SECONDS = 60
 
 
 def case(function: Case) -> Case:
-    CASES.append(function)
+    if function not in CASES:  # it may have several marks
+        CASES.append(function)
     return function
 
 

@@ -10,8 +10,8 @@ import { Client, LockLost } from "tenure";
  * The fields of all requests. Each operation reads those that it has.
  * @typedef {Record<"op" | "name" | "queue" | "value" | "data" | "group" | "limits" | "fence", string>
  *     & Record<"token" | "owner", string>
- *     & Record<"id" | "client" | "handle" | "request" | "max", number>
- *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason" | "labels", string>
+ *     & Record<"id" | "client" | "handle" | "request" | "max" | "tasks", number>
+ *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason" | "labels" | "prefix", string>
  *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "timeout_ms" | "block_ms" | "at_least_ms", number>
  *         & Record<"permits" | "capacity" | "priority" | "count", number>
  *         & Record<"shared" | "renew" | "discovery", boolean>
@@ -110,6 +110,15 @@ const operations = {
                 : clientOf(request).lock(names, { ...options, ...own, atLeast: request.at_least_ms }),
         );
     },
+    async burst(request) {
+        const { name, prefix, tasks, ttl_ms, wait_ms } = request;
+        const all = Array.from({ length: tasks }, async (_, task) => {
+            const lock = await clientOf(request).lock(prefix ? prefix + task : name, { ttl: ttl_ms, wait: wait_ms });
+            await lock.release({ confirm: true });
+        });
+        return { finished: (await Promise.all(all)).length };
+    },
+    renew: async ({ handle, ttl_ms }) => void (await find(handles, handle).lock.renew({ ttl: ttl_ms })),
     verify: async (request) => ({ held: await clientOf(request).verify(request.name, Number(request.fence)) }),
     adopt: (request) =>
         claim(request, ({ signal }) =>
