@@ -65,10 +65,13 @@ async function claimWithKey(
     until: number,
 ): Promise<Lease> {
     const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
-    const sent = now();
+    let sent = Infinity;
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
-    const body = () => ({ ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) });
+    const body = () => {
+        sent = Math.min(sent, now()); // the time before its first turn does not count against the lease
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) };
+    };
     const request = { method: "POST", path, body, key, wait: rest(), signal, deadline } as const;
     const { body: grant } = await transport.send<GrantBody>(request);
     if (path.endsWith(":take") && !grant.item) throw new LockLost("the attempt had ended when its answer arrived");

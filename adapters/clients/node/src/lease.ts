@@ -5,7 +5,7 @@ import type { Log } from "./log.js";
 import { lockPath } from "./names.js";
 import type { GrantBody, RenewedBody } from "./openapi.js";
 import type { Answer } from "./net/outcome.js";
-import { now, onResume, timerMillis } from "./time.js";
+import { now, onResume, span, timerMillis } from "./time.js";
 import type { Request } from "./net/request.js";
 import type { Transport } from "./net/transport.js";
 
@@ -46,7 +46,12 @@ export class Lease {
     #sent: number;
     #length: number;
     #isRevoked = false;
-    #isRenewing = false;
+    /** The number of the last renewal, if the servers count them. */
+    #number: number | undefined = 0;
+    /** The ttl that the program has set. Each renewal names it, since a late copy may have set an earlier one. */
+    #chosenTtl: string | undefined;
+    /** Resolves when the renewal under way has ended. If two overlapped, the older answer might come last. */
+    #renewal: Promise<void> | undefined;
     #isClosed = false;
     #timer: NodeJS.Timeout | undefined;
     #registrations: (() => void)[] = [];
@@ -158,14 +163,48 @@ export class Lease {
         return this.signal.reason;
     }
 
-    async renew(options: Pick<Request, "signal" | "patience" | "deadline" | "background">): Promise<void> {
+    async renew(options: Pick<Request, "signal" | "patience" | "deadline" | "background" | "body">): Promise<void> {
         const timeout = this.terms.ttl / 6;
-        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
+        const body = this.#chosenTtl ? { ttl: this.#chosenTtl } : undefined;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, body, ...options }));
+    }
+
+    /** Renews at the program's request. Returns how long the lease lasts. */
+    async renewByHand(ttl: number | undefined): Promise<number> {
+        while (this.#renewal) await this.#renewal;
+        const { signal } = this.#stopped;
+        const renewal = ttl === undefined ? this.renew({ signal }) : this.#changeTtl(ttl, signal);
+        this.#track(renewal);
+        this.#tick();
+        await renewal;
+        return this.#length;
+    }
+
+    async #changeTtl(given: number, signal: AbortSignal): Promise<void> {
+        signal.throwIfAborted();
+        const ttl = Math.max(given, this.terms.atLeast ?? 0);
+        // A shorter ttl may take effect without an answer. The servers refuse one for a static lock.
+        if (this.#length < Infinity) {
+            if (ttl * TRUSTED < this.left) [this.#sent, this.#length] = [now(), ttl];
+            this.terms.ttl = Math.min(this.terms.ttl, ttl);
+        }
+        await this.renew({ signal, body: { ttl: span(ttl), follows: this.#number } });
+        this.terms.ttl = ttl;
+        this.#chosenTtl = span(ttl);
+    }
+
+    #track(renewal: Promise<void>): void {
+        const onEnded = () => {
+            this.#renewal = undefined;
+            this.#tick();
+        };
+        this.#renewal = renewal.then(onEnded, onEnded);
     }
 
     onRenewed({ body, sent }: Answer<RenewedBody>): void {
         this.#sent = sent;
         this.#length = lengthOf(body);
+        this.#number = body.renewal ?? undefined;
         this.#isRevoked ||= typeof body.revoked_ms === "number";
     }
 
@@ -179,21 +218,18 @@ export class Lease {
         clearTimeout(this.#timer);
         if (!this.holds()) return;
         const { renews } = this.terms;
-        if (renews && !this.#isRenewing && this.untilRenewal <= 0) void this.#renewInBackground();
-        const untilRenewal = renews && !this.#isRenewing ? this.untilRenewal : Infinity;
+        if (renews && !this.#renewal && this.untilRenewal <= 0) this.#track(this.#renewInBackground());
+        const untilRenewal = renews && !this.#renewal ? this.untilRenewal : Infinity;
         this.#timer = setTimeout(() => this.#tick(), timerMillis(Math.min(untilRenewal, this.untilLoss)));
         if (!renews) this.#timer.unref();
     }
 
     async #renewInBackground(): Promise<void> {
-        this.#isRenewing = true;
         try {
             const { signal } = this.#stopped;
             await this.renew({ signal, patience: Infinity, background: true });
         } catch (error) {
             if (this.holds()) this.lose(`its renewal failed: ${(error as Error).message}`, error);
         }
-        this.#isRenewing = false;
-        this.#tick();
     }
 }

@@ -4,9 +4,11 @@ import { Ending, type Verb } from "./ending.js";
 import { LockLost, Unavailable, hasCode } from "./errors.js";
 import type { Lease } from "./lease.js";
 import type { ItemBody, WriteOnLockRequest } from "./openapi.js";
-import type { ReleaseOptions } from "./options.js";
+import type { ReleaseOptions, RenewOptions } from "./options.js";
 import { newKey } from "./net/request.js";
+import { type Duration, millis } from "./time.js";
 
+const TTL_MS_MIN = 500;
 const LOSS_ADVICE = "another client may have had it, so stop the work when `signal` aborts";
 const EXIT_ADVICE =
     "which may stay held until its ttl ends: await the release. It aborts `signal`, so to exit at a loss use `lossSignal`";
@@ -85,6 +87,26 @@ export class Lock implements AsyncDisposable {
         if (this.held) return;
         this.#lease.signal.throwIfAborted();
         throw new LockLost(`the lock ${this.name} was released`);
+    }
+
+    /**
+     * Restarts the lease, with a new ttl if one is given. With `renew: false`, call it after each step, so that a job
+     * that hangs loses its lock. Returns how many milliseconds the lease lasts. Rejects with a `LockLost` unless the
+     * lock is held. A `signal` ends only the wait for the answer.
+     */
+    async renew(options: Duration | RenewOptions = {}): Promise<number> {
+        const { ttl, signal }: RenewOptions = typeof options === "object" ? options : { ttl: options };
+        const ms = ttl === undefined ? undefined : millis("ttl", ttl);
+        // It would end the lease here before the servers could refuse it.
+        if (ms !== undefined && ms < TTL_MS_MIN)
+            throw new RangeError(`ttl is ${ms} ms: give at least ${TTL_MS_MIN} ms`);
+        signal?.throwIfAborted();
+        this.check();
+        const renewal = this.#lease.renewByHand(ms).catch((error: unknown) => {
+            throw this.#lease.explain(error);
+        });
+        await within(Infinity, [renewal], { signals: signal ? [signal] : [] }).finally(() => this.check());
+        return renewal;
     }
 
     /** With `confirm`, it rejects with an `Unavailable` if no server answers. */

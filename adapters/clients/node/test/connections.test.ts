@@ -133,3 +133,14 @@ test("a lock without a reference stays held, with a warning", async (t) => {
     setInterval(gc, 50).unref();`;
     assert.match(await runProgram(program, "--expose-gc"), /a has no reference.*\n.*its renewal failed/);
 });
+
+test("an absolute path that misses the client's zone is sent as it is, with one warning", async (t) => {
+    const [{ urls, seen }, logger] = [await mock(t, () => [200, {}]), recorder()];
+    const client = new Client({ urls, logger, zone: "prod" });
+    for (const path of ["locks", "/v1/cluster", "/v1/zones/default/locks"]) await client.request("GET", path);
+    for (const zone of ["", "default"]) await new Client({ urls, logger, zone }).request("GET", "/v1/locks");
+    assert.equal(logger.warnings.length, 0);
+    for (const path of ["/v1/queues/q/items", "/v1/locks:write"]) await client.request("POST", path);
+    assert.match(logger.warnings.join("\n"), /^.*zone default, not prod.*$/);
+    assert.equal(seen.at(-1)?.url, "/v1/locks:write");
+});

@@ -171,3 +171,43 @@ test("the system's authorities get a key from a file only at an address of that 
     writeFileSync(login, `api_key = "${apiKey}"\nurls = "${urls}"`);
     assert.equal(await runProgram(program), `Bearer ${apiKey}\n`);
 });
+
+/** Pushes in a program that begins with `setup`: to a server of the key's cluster, and to a foreign one. */
+async function pushAfter(t: TestContext, setup: string): Promise<string> {
+    const [own, foreign] = [await serve(t, leafOf(ours), ours), await serve(t, leafOf(theirs), theirs)];
+    // A key from a file goes to other addresses only with the proof of its authority.
+    variablesOf(t)({ TENURE_CLIENT_FILE: fileOf(`api_key = "${apiKeyOf(ours)}"\nurls = "${own.urls}"`) });
+    const said = await runProgram(`${setup}
+    for (const urls of ["${own.urls}", "${foreign.urls}"])
+        console.log(await new tenure.Client({ urls }).push("q", "x").catch((error) => error.message));`);
+    assert.deepEqual(foreign.seen, []);
+    return said;
+}
+
+// The package nock is here for its interceptor, which msw 2 uses too. It connects only when it has seen a request.
+test("requests pass an HTTP mock, and only to a checked server", async (t) => {
+    const { urls } = await mock(t, () => [200, { item: "plain" }]);
+    const setup = `import "nock";
+    console.log(await new tenure.Client({ urls: "http://${urls}", apiKey: "" }).push("q", "x"));`;
+    assert.match(await pushAfter(t, setup), /^plain\nBearer tnr_.*\n.*not from the API key's cluster/);
+});
+
+test("what copies the agent's options but skips its check sends no key, and the error names the cure", async (t) => {
+    const setup = `import https from "node:https";
+    const { request } = https;
+    https.request = (options) => request({ ...options, agent: new https.Agent(options.agent.options) });`;
+    assert.match(await pushAfter(t, setup), /^(.*cannot check.*TENURE_CA.*\n){2}$/);
+});
+
+test("a runtime that only imitates sockets, as Bun 1.3 does, sends no key", async (t) => {
+    const setup = `import https from "node:https";
+    import { Duplex } from "node:stream";
+    import { connect } from "node:tls";
+    const { request } = https;
+    function createConnection({ host, port }) {
+        const socket = connect({ host, port, rejectUnauthorized: false }).unref();
+        return Duplex.from({ readable: socket, writable: socket });
+    }
+    https.request = (options) => request(options.authority ? { ...options, agent: undefined, createConnection } : options);`;
+    assert.match(await pushAfter(t, setup), /^(.*cannot check.*TENURE_CA.*\n){2}$/);
+});

@@ -51,10 +51,13 @@ function isRefusal(error) {
 }
 async function claimWithKey(transport, claim, key, until) {
     const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
-    const sent = (0, time_js_1.now)();
+    let sent = Infinity;
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - (0, time_js_1.now)()) : 0);
-    const body = () => ({ ...claim.fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(rest()) });
+    const body = () => {
+        sent = Math.min(sent, (0, time_js_1.now)()); // the time before its first turn does not count against the lease
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(rest()) };
+    };
     const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
     const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)

@@ -52,6 +52,8 @@ export declare class Lease {
     send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>>;
     /** Takes a refusal that says that the grant has ended for a loss. Returns the error to throw. */
     explain(error: unknown): unknown;
-    renew(options: Pick<Request, "signal" | "patience" | "deadline" | "background">): Promise<void>;
+    renew(options: Pick<Request, "signal" | "patience" | "deadline" | "background" | "body">): Promise<void>;
+    /** Renews at the program's request. Returns how long the lease lasts. */
+    renewByHand(ttl: number | undefined): Promise<number>;
     onRenewed({ body, sent }: Answer<RenewedBody>): void;
 }

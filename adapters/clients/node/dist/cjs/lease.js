@@ -28,7 +28,12 @@ class Lease {
     #sent;
     #length;
     #isRevoked = false;
-    #isRenewing = false;
+    /** The number of the last renewal, if the servers count them. */
+    #number = 0;
+    /** The ttl that the program has set. Each renewal names it, since a late copy may have set an earlier one. */
+    #chosenTtl;
+    /** Resolves when the renewal under way has ended. If two overlapped, the older answer might come last. */
+    #renewal;
     #isClosed = false;
     #timer;
     #registrations = [];
@@ -130,11 +135,44 @@ class Lease {
     }
     async renew(options) {
         const timeout = this.terms.ttl / 6;
-        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
+        const body = this.#chosenTtl ? { ttl: this.#chosenTtl } : undefined;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, body, ...options }));
+    }
+    /** Renews at the program's request. Returns how long the lease lasts. */
+    async renewByHand(ttl) {
+        while (this.#renewal)
+            await this.#renewal;
+        const { signal } = this.#stopped;
+        const renewal = ttl === undefined ? this.renew({ signal }) : this.#changeTtl(ttl, signal);
+        this.#track(renewal);
+        this.#tick();
+        await renewal;
+        return this.#length;
+    }
+    async #changeTtl(given, signal) {
+        signal.throwIfAborted();
+        const ttl = Math.max(given, this.terms.atLeast ?? 0);
+        // A shorter ttl may take effect without an answer. The servers refuse one for a static lock.
+        if (this.#length < Infinity) {
+            if (ttl * TRUSTED < this.left)
+                [this.#sent, this.#length] = [(0, time_js_1.now)(), ttl];
+            this.terms.ttl = Math.min(this.terms.ttl, ttl);
+        }
+        await this.renew({ signal, body: { ttl: (0, time_js_1.span)(ttl), follows: this.#number } });
+        this.terms.ttl = ttl;
+        this.#chosenTtl = (0, time_js_1.span)(ttl);
+    }
+    #track(renewal) {
+        const onEnded = () => {
+            this.#renewal = undefined;
+            this.#tick();
+        };
+        this.#renewal = renewal.then(onEnded, onEnded);
     }
     onRenewed({ body, sent }) {
         this.#sent = sent;
         this.#length = lengthOf(body);
+        this.#number = body.renewal ?? undefined;
         this.#isRevoked ||= typeof body.revoked_ms === "number";
     }
     #onClosed() {
@@ -147,15 +185,14 @@ class Lease {
         if (!this.holds())
             return;
         const { renews } = this.terms;
-        if (renews && !this.#isRenewing && this.untilRenewal <= 0)
-            void this.#renewInBackground();
-        const untilRenewal = renews && !this.#isRenewing ? this.untilRenewal : Infinity;
+        if (renews && !this.#renewal && this.untilRenewal <= 0)
+            this.#track(this.#renewInBackground());
+        const untilRenewal = renews && !this.#renewal ? this.untilRenewal : Infinity;
         this.#timer = setTimeout(() => this.#tick(), (0, time_js_1.timerMillis)(Math.min(untilRenewal, this.untilLoss)));
         if (!renews)
             this.#timer.unref();
     }
     async #renewInBackground() {
-        this.#isRenewing = true;
         try {
             const { signal } = this.#stopped;
             await this.renew({ signal, patience: Infinity, background: true });
@@ -164,8 +201,6 @@ class Lease {
             if (this.holds())
                 this.lose(`its renewal failed: ${error.message}`, error);
         }
-        this.#isRenewing = false;
-        this.#tick();
     }
 }
 exports.Lease = Lease;

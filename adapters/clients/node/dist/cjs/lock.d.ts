@@ -1,4 +1,5 @@
-import type { ReleaseOptions } from "./options.js";
+import type { ReleaseOptions, RenewOptions } from "./options.js";
+import { type Duration } from "./time.js";
 /** A lock that this program holds. While the client renews it, it keeps the process alive. */
 export declare class Lock implements AsyncDisposable {
     #private;
@@ -20,6 +21,12 @@ export declare class Lock implements AsyncDisposable {
     get revoked(): boolean;
     /** Throws a `LockLost` unless the lock is held. */
     check(): void;
+    /**
+     * Restarts the lease, with a new ttl if one is given. With `renew: false`, call it after each step, so that a job
+     * that hangs loses its lock. Returns how many milliseconds the lease lasts. Rejects with a `LockLost` unless the
+     * lock is held. A `signal` ends only the wait for the answer.
+     */
+    renew(options?: Duration | RenewOptions): Promise<number>;
     /** With `confirm`, it rejects with an `Unavailable` if no server answers. */
     release(options: ReleaseOptions | undefined): Promise<void>;
     /**

@@ -6,6 +6,8 @@ const blocks_js_1 = require("./blocks.js");
 const ending_js_1 = require("./ending.js");
 const errors_js_1 = require("./errors.js");
 const request_js_1 = require("./net/request.js");
+const time_js_1 = require("./time.js");
+const TTL_MS_MIN = 500;
 const LOSS_ADVICE = "another client may have had it, so stop the work when `signal` aborts";
 const EXIT_ADVICE = "which may stay held until its ttl ends: await the release. It aborts `signal`, so to exit at a loss use `lossSignal`";
 /**
@@ -74,6 +76,25 @@ class Lock {
             return;
         this.#lease.signal.throwIfAborted();
         throw new errors_js_1.LockLost(`the lock ${this.name} was released`);
+    }
+    /**
+     * Restarts the lease, with a new ttl if one is given. With `renew: false`, call it after each step, so that a job
+     * that hangs loses its lock. Returns how many milliseconds the lease lasts. Rejects with a `LockLost` unless the
+     * lock is held. A `signal` ends only the wait for the answer.
+     */
+    async renew(options = {}) {
+        const { ttl, signal } = typeof options === "object" ? options : { ttl: options };
+        const ms = ttl === undefined ? undefined : (0, time_js_1.millis)("ttl", ttl);
+        // It would end the lease here before the servers could refuse it.
+        if (ms !== undefined && ms < TTL_MS_MIN)
+            throw new RangeError(`ttl is ${ms} ms: give at least ${TTL_MS_MIN} ms`);
+        signal?.throwIfAborted();
+        this.check();
+        const renewal = this.#lease.renewByHand(ms).catch((error) => {
+            throw this.#lease.explain(error);
+        });
+        await (0, abort_js_1.within)(Infinity, [renewal], { signals: signal ? [signal] : [] }).finally(() => this.check());
+        return renewal;
     }
     async release(options) {
         if (this.#hasLeft || this.#ending.entries > 1)

@@ -38,9 +38,12 @@ function isRefusal(error) {
 }
 async function claimWithKey(transport, claim, key, until) {
     const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
-    const sent = now();
+    let sent = Infinity;
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
-    const body = () => ({ ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) });
+    const body = () => {
+        sent = Math.min(sent, now());
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) };
+    };
     const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
     const { body: grant } = await transport.send(request);
     if (path.endsWith(":take") && !grant.item)

@@ -1,7 +1,7 @@
 import { onAbort } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { lockPath } from "./names.js";
-import { now, onResume, timerMillis } from "./time.js";
+import { now, onResume, span, timerMillis } from "./time.js";
 const TRUSTED = 0.999;
 const STOP_MS = 4000;
 export function lengthOf({ ttl_ms, revoked_ms }) {
@@ -18,7 +18,9 @@ export class Lease {
     #sent;
     #length;
     #isRevoked = false;
-    #isRenewing = false;
+    #number = 0;
+    #chosenTtl;
+    #renewal;
     #isClosed = false;
     #timer;
     #registrations = [];
@@ -108,11 +110,42 @@ export class Lease {
     }
     async renew(options) {
         const timeout = this.terms.ttl / 6;
-        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, ...options }));
+        const body = this.#chosenTtl ? { ttl: this.#chosenTtl } : undefined;
+        this.onRenewed(await this.send("", { method: "PATCH", isRenewal: true, timeout, body, ...options }));
+    }
+    async renewByHand(ttl) {
+        while (this.#renewal)
+            await this.#renewal;
+        const { signal } = this.#stopped;
+        const renewal = ttl === undefined ? this.renew({ signal }) : this.#changeTtl(ttl, signal);
+        this.#track(renewal);
+        this.#tick();
+        await renewal;
+        return this.#length;
+    }
+    async #changeTtl(given, signal) {
+        signal.throwIfAborted();
+        const ttl = Math.max(given, this.terms.atLeast ?? 0);
+        if (this.#length < Infinity) {
+            if (ttl * TRUSTED < this.left)
+                [this.#sent, this.#length] = [now(), ttl];
+            this.terms.ttl = Math.min(this.terms.ttl, ttl);
+        }
+        await this.renew({ signal, body: { ttl: span(ttl), follows: this.#number } });
+        this.terms.ttl = ttl;
+        this.#chosenTtl = span(ttl);
+    }
+    #track(renewal) {
+        const onEnded = () => {
+            this.#renewal = undefined;
+            this.#tick();
+        };
+        this.#renewal = renewal.then(onEnded, onEnded);
     }
     onRenewed({ body, sent }) {
         this.#sent = sent;
         this.#length = lengthOf(body);
+        this.#number = body.renewal ?? undefined;
         this.#isRevoked ||= typeof body.revoked_ms === "number";
     }
     #onClosed() {
@@ -124,15 +157,14 @@ export class Lease {
         if (!this.holds())
             return;
         const { renews } = this.terms;
-        if (renews && !this.#isRenewing && this.untilRenewal <= 0)
-            void this.#renewInBackground();
-        const untilRenewal = renews && !this.#isRenewing ? this.untilRenewal : Infinity;
+        if (renews && !this.#renewal && this.untilRenewal <= 0)
+            this.#track(this.#renewInBackground());
+        const untilRenewal = renews && !this.#renewal ? this.untilRenewal : Infinity;
         this.#timer = setTimeout(() => this.#tick(), timerMillis(Math.min(untilRenewal, this.untilLoss)));
         if (!renews)
             this.#timer.unref();
     }
     async #renewInBackground() {
-        this.#isRenewing = true;
         try {
             const { signal } = this.#stopped;
             await this.renew({ signal, patience: Infinity, background: true });
@@ -141,7 +173,5 @@ export class Lease {
             if (this.holds())
                 this.lose(`its renewal failed: ${error.message}`, error);
         }
-        this.#isRenewing = false;
-        this.#tick();
     }
 }

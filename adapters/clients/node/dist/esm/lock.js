@@ -3,6 +3,8 @@ import { granted, runBlock } from "./blocks.js";
 import { Ending } from "./ending.js";
 import { LockLost, Unavailable, hasCode } from "./errors.js";
 import { newKey } from "./net/request.js";
+import { millis } from "./time.js";
+const TTL_MS_MIN = 500;
 const LOSS_ADVICE = "another client may have had it, so stop the work when `signal` aborts";
 const EXIT_ADVICE = "which may stay held until its ttl ends: await the release. It aborts `signal`, so to exit at a loss use `lossSignal`";
 const forgotten = new FinalizationRegistry((lease) => {
@@ -55,6 +57,19 @@ export class Lock {
             return;
         this.#lease.signal.throwIfAborted();
         throw new LockLost(`the lock ${this.name} was released`);
+    }
+    async renew(options = {}) {
+        const { ttl, signal } = typeof options === "object" ? options : { ttl: options };
+        const ms = ttl === undefined ? undefined : millis("ttl", ttl);
+        if (ms !== undefined && ms < TTL_MS_MIN)
+            throw new RangeError(`ttl is ${ms} ms: give at least ${TTL_MS_MIN} ms`);
+        signal?.throwIfAborted();
+        this.check();
+        const renewal = this.#lease.renewByHand(ms).catch((error) => {
+            throw this.#lease.explain(error);
+        });
+        await within(Infinity, [renewal], { signals: signal ? [signal] : [] }).finally(() => this.check());
+        return renewal;
     }
     async release(options) {
         if (this.#hasLeft || this.#ending.entries > 1)

@@ -4,6 +4,7 @@ import type { DetailedPeerCertificate } from "node:tls";
 
 /** To this name a server always shows the cluster's own certificate. */
 export const CLUSTER_NAME = "tenure.internal";
+export const CANNOT_CHECK = "this runtime or HTTP mock cannot check a certificate by the API key: set ca or TENURE_CA";
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 /** During a rotation of the token key, the new authority stands between a server and the old one. */
 const ISSUERS_MAX = 2;

@@ -1,8 +1,13 @@
 import * as http from "node:http";
+import * as https from "node:https";
+import { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
-import { HandshakeFailure, Untrusted } from "./authority.js";
+import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
 import { type Route, connectionFor, whenReady } from "./pool.js";
+
+/** The codes with which OpenSSL and Node.js refuse a certificate. */
+const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
 
 export interface Outgoing {
     method: string;
@@ -53,7 +58,7 @@ export class Exchange {
     async #transmit(route: Route): Promise<Incoming> {
         if (this.#isClosed) throw new Error("the attempt was given up");
         const { method, path, headers, body, background, onWrite } = this.#outgoing;
-        const request = http.request({
+        const request = (route.url.protocol === "https:" ? https : http).request({
             ...connectionFor(route),
             auth: urlToHttpOptions(route.url).auth,
             method,
@@ -64,6 +69,9 @@ export class Exchange {
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
+            // Bun 1.3 only imitates a socket, and connects without the agent that makes the check.
+            if (route.authority && !(socket instanceof Socket))
+                return request.emit("error", new Untrusted(CANNOT_CHECK));
             if (background) socket.unref();
             whenReady(socket, () => {
                 isTrusted = true;
@@ -75,7 +83,9 @@ export class Exchange {
         });
         const incoming = await answerTo(request).catch((error: NodeJS.ErrnoException) => {
             const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
-            throw isOfHandshake ? explained(error, route, request.socket as TLSSocket | null) : error;
+            throw isOfHandshake || CERTIFICATE_CODE.test(error.code ?? "")
+                ? explained(error, route, request.socket as TLSSocket | null)
+                : error;
         });
         this.#request = undefined;
         return incoming;
@@ -94,10 +104,12 @@ function answerTo(request: http.ClientRequest): Promise<Incoming> {
 }
 
 /** The error for a failed handshake. It is an `Untrusted` if the client has refused the certificate. */
-function explained(error: Error, { authority }: Route, socket: TLSSocket | null): HandshakeFailure {
+function explained(error: NodeJS.ErrnoException, { authority }: Route, socket: TLSSocket | null): HandshakeFailure {
     if (error instanceof Untrusted) return error;
-    if (authority || !socket?.authorizationError) return new HandshakeFailure(error.message);
-    const reason = String(socket.authorizationError);
+    const isRefused = CERTIFICATE_CODE.test(error.code ?? ""); // only Node.js sets `authorizationError`
+    if (authority && isRefused) return new Untrusted(CANNOT_CHECK);
+    if (authority || !(isRefused || socket?.authorizationError)) return new HandshakeFailure(error.message);
+    const reason = String(socket?.authorizationError ?? error.code);
     const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
     const advice = isForOtherHost
         ? `use a host that it names. ${error.message}`

@@ -9,6 +9,11 @@ export function withNamesInQuery(path: string): string {
     return names ? `${path.replace(NAME, "-")}?name=${names.join("&name=")}` : path;
 }
 
+/** Whether the path is absolute, and of a route that each zone has, but names no zone. */
+export function isInDefaultZone(path: string): boolean {
+    return /^\/v1\/(locks|tickets|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
+}
+
 /** Throws if the answer is about another lock than the path. A proxy can only have removed `/` or `.`. */
 export function checkLockName(path: string, { lock }: { lock?: string }): void {
     const name = decodeURIComponent(path.match(NAME)?.[0] ?? "");

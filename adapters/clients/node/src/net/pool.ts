@@ -5,10 +5,12 @@ import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { portOf } from "../settings/address.js";
-import { CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
+import { CANNOT_CHECK, CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
 
 /** A server closes a connection after 60 s of silence. */
 const IDLE_MS = 50_000;
+const NOT_OF_CLUSTER =
+    "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
 
 /** Where a connection leads, and what its server must prove. Connections that differ in this are kept apart. */
 export interface Route {
@@ -21,8 +23,16 @@ export interface Route {
 
 type Options = https.RequestOptions & Pick<Route, "authority">;
 
-/** The connections whose server has passed its check. */
-const secured = new WeakSet<Duplex>();
+/** The connections that may carry no request yet, and the event after which they may. */
+const unready = new WeakMap<Duplex, "connect" | "checked">();
+
+class PlainAgent extends http.Agent {
+    override createConnection(options: Options): Duplex {
+        const socket = super.createConnection(options)!;
+        unready.set(socket, "connect");
+        return socket.once("connect", () => unready.delete(socket));
+    }
+}
 
 class TlsAgent extends https.Agent {
     override getName(options: Options = {}): string {
@@ -31,23 +41,37 @@ class TlsAgent extends https.Agent {
 
     override createConnection(options: Options): Duplex {
         const { authority } = options;
-        const socket = super.createConnection(options) as TLSSocket;
+        const socket = super.createConnection({
+            ...options,
+            ...(authority && { rejectUnauthorized: false }),
+        }) as TLSSocket;
+        unready.set(socket, "checked");
+        socket.cork(); // an HTTP mock that passes a request on writes it at once
         return socket.once("secureConnect", () => {
-            if (!authority || isCertifiedBy(authority, socket.getPeerCertificate(true))) return secured.add(socket);
-            const advice = "check the address and the key, or set ca or TENURE_CA";
-            socket.destroy(
-                new Untrusted(`its certificate is not trusted, and not from the API key's cluster: ${advice}`),
-            );
+            if (authority && !isCertifiedBy(authority, socket.getPeerCertificate(true))) {
+                // Deno hides the uses of a certificate, and nock 15 all of it.
+                const isHidden = "deno" in process.versions || !socket.getPeerCertificate()?.raw;
+                return socket.destroy(new Untrusted(isHidden ? CANNOT_CHECK : NOT_OF_CLUSTER));
+            }
+            unready.delete(socket);
+            socket.uncork();
+            socket.emit("checked");
         });
     }
 }
 
 const POOLING = { keepAlive: true, timeout: IDLE_MS };
 const agents = {
-    plain: new http.Agent(POOLING),
+    plain: new PlainAgent(POOLING),
     tls: new TlsAgent(POOLING),
-    // `TlsAgent` checks the chain itself, and a resumed session would have none.
-    cluster: new TlsAgent({ ...POOLING, servername: CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 }),
+    // `TlsAgent` checks the chain itself, and a resumed session would have none. What bypasses it trusts nobody.
+    cluster: new TlsAgent({
+        ...POOLING,
+        servername: CLUSTER_NAME,
+        rejectUnauthorized: true,
+        ca: [],
+        maxCachedSessions: 0,
+    }),
 };
 
 /** The options of a request that select its connection. */
@@ -56,11 +80,13 @@ export function connectionFor({ url, ip, ca, authority }: Route): Options {
     return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority };
 }
 
-/** Calls `write` when the socket is connected, and with TLS only after its server has passed the check. */
+/**
+ * Calls `write` when the socket is connected, and with TLS only after its server has passed the check.
+ * The socket of an HTTP mock is ready at once: it asks the agent for a connection when it has seen the request.
+ */
 export function whenReady(socket: Socket, write: () => void): void {
-    if ("encrypted" in socket && !secured.has(socket))
-        socket.once("secureConnect", () => secured.has(socket) && write());
-    else if (socket.connecting) socket.once("connect", write);
+    const event = unready.get(socket);
+    if (event) socket.once(event, write);
     else write();
 }
 

@@ -1,11 +1,11 @@
 import type { Failure } from "./outcome.js";
-import type { Request } from "./request.js";
+import type { Key, Request } from "./request.js";
 import { now } from "../time.js";
 
 export const TIMEOUT_MS = { first: 2000, most: 20_000 };
 const PAUSE_MS = { first: 50, most: 500 };
 /** How long one attempt of a claim waits. `old` is for a server that does not know `ask_again`. */
-const ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
+export const ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
 /** A share of a nearer deadline would be too short for a new connection. */
 const SHARED_MS_MIN = 1500;
 
@@ -20,6 +20,8 @@ export class Schedule {
     readonly #patience: number;
     /** The time at which the request fails in any case. */
     readonly #deadline: number;
+    readonly #key: Key | undefined;
+    #postponed = 0;
     #waitEnd: number;
     #patienceEnd = Infinity;
     #pause = PAUSE_MS.first;
@@ -36,7 +38,8 @@ export class Schedule {
         this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
         this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - now()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
         this.#patience = patience;
-        this.#deadline = Math.min(key?.expires ?? Infinity, deadline);
+        this.#deadline = deadline;
+        this.#key = key;
         this.#waitEnd = now() + wait + silence;
     }
 
@@ -45,7 +48,11 @@ export class Schedule {
     }
 
     get #end(): number {
-        return Math.min(this.#waitEnd + this.#patience, this.#deadline);
+        return Math.min(
+            this.#waitEnd + this.#patience + this.#postponed,
+            this.#deadline,
+            this.#key?.expires ?? Infinity,
+        );
     }
 
     /** Whether the claim waits longer than an attempt at an older server, which is silent meanwhile. */
@@ -68,6 +75,13 @@ export class Schedule {
         this.timeout = this.#firstTimeout;
         this.#pause = PAUSE_MS.first;
         this.#round = [];
+    }
+
+    /** The request has queued for so long while the servers answered others, which costs no patience. */
+    postpone(ms: number): void {
+        this.#postponed += ms;
+        this.#patienceEnd += ms;
+        if (this.#key?.uncertain === 0) this.#key.expires += ms;
     }
 
     /** A failure starts the patience of a request that has waited. */

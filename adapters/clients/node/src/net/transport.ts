@@ -1,7 +1,7 @@
 // "Send a request" of docs/internals/retries.md.
 import { type WaitOptions, throwIfAborted, within } from "../abort.js";
 import { Cleanups } from "../cleanups.js";
-import { TenureError, refusal } from "../errors.js";
+import { TenureError, Unavailable, refusal } from "../errors.js";
 import type { Log } from "../log.js";
 import type { Settings } from "../settings/settings.js";
 import { now, span } from "../time.js";
@@ -10,21 +10,26 @@ import { Failures } from "./failures.js";
 import type { Answer, Attempt, Failure, Final, Outcome } from "./outcome.js";
 import { TIMEOUT, WAITING, failureOf, isFinal, outcomeOf } from "./outcome.js";
 import { Overdue } from "./overdue.js";
-import { checkLockName, withNamesInQuery } from "./paths.js";
+import { checkLockName, isInDefaultZone, withNamesInQuery } from "./paths.js";
 import type { Request } from "./request.js";
-import { Schedule, TIMEOUT_MS } from "./schedule.js";
+import { ASK_AGAIN_MS, Schedule, TIMEOUT_MS } from "./schedule.js";
 import type { Server } from "./server.js";
+import { Turns } from "./turns.js";
 
 /** After so long without an answer, a client that holds a lease asks for the members. */
 const MEMBERS_MS = 60_000;
 /** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT: Failure = { ...TIMEOUT };
+const NO_TURN = "the request ran out of time behind earlier ones: check the servers, or allow more time";
 
 /** What the attempts of one request share. */
 interface Progress {
     schedule: Schedule;
     options: WaitOptions;
     overdue: Overdue;
+    turns: Turns;
+    /** A claim that was told to ask again has its connection, and needs none. */
+    needsTurn: boolean;
     /** The present attempt has the form for older servers. */
     isOldForm: boolean;
 }
@@ -37,6 +42,7 @@ export class Transport {
     readonly #settings: Settings;
     readonly #directory: Directory;
     readonly #closer = new AbortController();
+    readonly #turns: { renewals: Turns; others: Turns };
     #zone: string | undefined;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     readonly #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
@@ -53,6 +59,8 @@ export class Transport {
         this.#settings = settings;
         this.#zone = settings.zone;
         this.#directory = new Directory(settings);
+        const place = JSON.stringify([settings.urls, settings.zone]);
+        this.#turns = { renewals: Turns.named(`renewals ${place}`), others: Turns.named(place) };
     }
 
     get directory(): Directory {
@@ -96,25 +104,39 @@ export class Transport {
 
     async send<Body>(request: Request): Promise<Answer<Body>> {
         this.#directory.resolveNames();
+        this.#warnOfOtherZone(request);
         const { patience = this.patience, signal, isCleanup, background } = request;
         const schedule = new Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
         const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-        const progress = { schedule, options, overdue: new Overdue(), isOldForm: false };
+        const turns = this.#turns[request.method === "PATCH" ? "renewals" : "others"];
+        const progress = { schedule, options, turns, needsTurn: true, overdue: new Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress)) as Answer<Body>;
         } finally {
+            turns.leave(schedule);
             progress.overdue.close();
         }
     }
 
+    #warnOfOtherZone({ path }: Request): void {
+        if ((this.#zone ?? "default") === "default" || !isInDefaultZone(path)) return;
+        const advice = "leave out /v1/ to use the client's zone, or begin with /v1/zones/default/";
+        this.log.warnOnce(`a request with an absolute path goes to the zone default, not ${this.#zone}: ${advice}`);
+    }
+
     async #repeat(request: Request, progress: Progress): Promise<Final> {
-        const { schedule, options, overdue } = progress;
+        const { schedule, options, overdue, turns } = progress;
         const directory = this.#directory;
         let failures = new Failures(directory.hosts);
         let configured = directory.preferred;
         let learned = directory.learned(request);
         let hasLeft = false;
-        for (;;) {
+        for (let isRetry = false; ; isRetry = true) {
+            if (progress.needsTurn && !turns.tryTake(schedule)) {
+                await turns.queue(schedule, isRetry || request.isCleanup === true, options);
+                if (!isRetry && schedule.left <= 0) throw new Unavailable(NO_TURN);
+                if (!isRetry) [configured, learned] = [directory.preferred, directory.learned(request)];
+            }
             const server = learned ?? configured;
             throwIfAborted(options);
             const index = this.#indexOf(request); // before the clock: one from after a long pause would let a late copy pass
@@ -217,9 +239,9 @@ export class Transport {
         }
     }
 
-    /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
+    /** Makes one attempt, and ends its turn. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server: Server, request: Request, index: string, progress: Progress, mayLeave: boolean) {
-        const { schedule, options, overdue, isOldForm } = progress;
+        const { schedule, options, overdue, turns, isOldForm } = progress;
         const attempt = this.#attempt(server, request, index, progress);
         const timeout = schedule.timeOfAttempt(request, isOldForm);
         // An older server's refusal of the next attempt shows that it runs.
@@ -231,16 +253,19 @@ export class Transport {
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
+            if (isFinal(outcome) || outcome === WAITING || outcome.kind === "old") turns.onServed();
+            progress.needsTurn = outcome !== WAITING || isOldForm;
             return outcome;
         } finally {
             stopListening?.();
             if (outcome?.kind === "timeout" && request.isRenewal) overdue.keep(attempt);
             else attempt.close();
+            turns.leave(schedule);
         }
     }
 
-    #attempt(server: Server, request: Request, index: string, { schedule, isOldForm }: Progress): Attempt {
-        const { askAgain } = schedule;
+    #attempt(server: Server, request: Request, index: string, { schedule, turns, isOldForm }: Progress): Attempt {
+        const askAgain = Math.min(schedule.askAgain, turns.mustHurry(schedule) ? ASK_AGAIN_MS.least : Infinity);
         const { method, token, key, background, isRaw } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
@@ -259,7 +284,10 @@ export class Transport {
             ...request.headers,
         };
         const sent = now();
-        const onWrite = key && (() => (key.uncertain += 1));
+        const onWrite = () => {
+            if (key) key.uncertain += 1;
+            if (request.silence || (request.wait && isOldForm)) turns.leave(schedule);
+        };
         const exchange = server.send({ method, path, headers, body, background, onWrite });
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;

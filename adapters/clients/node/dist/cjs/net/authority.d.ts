@@ -1,6 +1,7 @@
 import type { DetailedPeerCertificate } from "node:tls";
 /** To this name a server always shows the cluster's own certificate. */
 export declare const CLUSTER_NAME = "tenure.internal";
+export declare const CANNOT_CHECK = "this runtime or HTTP mock cannot check a certificate by the API key: set ca or TENURE_CA";
 /** The server has accepted the connection, but TLS has failed. A proxy may refuse a name that it does not serve. */
 export declare class HandshakeFailure extends Error {
 }

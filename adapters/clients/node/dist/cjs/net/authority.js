@@ -1,11 +1,12 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Untrusted = exports.HandshakeFailure = exports.CLUSTER_NAME = void 0;
+exports.Untrusted = exports.HandshakeFailure = exports.CANNOT_CHECK = exports.CLUSTER_NAME = void 0;
 exports.isCertifiedBy = isCertifiedBy;
 // Checks a server against the certificate authority that an API key names.
 const node_crypto_1 = require("node:crypto");
 /** To this name a server always shows the cluster's own certificate. */
 exports.CLUSTER_NAME = "tenure.internal";
+exports.CANNOT_CHECK = "this runtime or HTTP mock cannot check a certificate by the API key: set ca or TENURE_CA";
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 /** During a rotation of the token key, the new authority stands between a server and the old one. */
 const ISSUERS_MAX = 2;

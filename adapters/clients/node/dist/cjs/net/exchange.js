@@ -2,9 +2,13 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Exchange = void 0;
 const http = require("node:http");
+const https = require("node:https");
+const node_net_1 = require("node:net");
 const node_url_1 = require("node:url");
 const authority_js_1 = require("./authority.js");
 const pool_js_1 = require("./pool.js");
+/** The codes with which OpenSSL and Node.js refuse a certificate. */
+const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
 /** One HTTP request that is under way. It may try several routes to its server, one after the other. */
 class Exchange {
     answer;
@@ -29,7 +33,7 @@ class Exchange {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
         const { method, path, headers, body, background, onWrite } = this.#outgoing;
-        const request = http.request({
+        const request = (route.url.protocol === "https:" ? https : http).request({
             ...(0, pool_js_1.connectionFor)(route),
             auth: (0, node_url_1.urlToHttpOptions)(route.url).auth,
             method,
@@ -40,6 +44,9 @@ class Exchange {
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
+            // Bun 1.3 only imitates a socket, and connects without the agent that makes the check.
+            if (route.authority && !(socket instanceof node_net_1.Socket))
+                return request.emit("error", new authority_js_1.Untrusted(authority_js_1.CANNOT_CHECK));
             if (background)
                 socket.unref();
             (0, pool_js_1.whenReady)(socket, () => {
@@ -54,7 +61,9 @@ class Exchange {
         });
         const incoming = await answerTo(request).catch((error) => {
             const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
-            throw isOfHandshake ? explained(error, route, request.socket) : error;
+            throw isOfHandshake || CERTIFICATE_CODE.test(error.code ?? "")
+                ? explained(error, route, request.socket)
+                : error;
         });
         this.#request = undefined;
         return incoming;
@@ -75,9 +84,12 @@ function answerTo(request) {
 function explained(error, { authority }, socket) {
     if (error instanceof authority_js_1.Untrusted)
         return error;
-    if (authority || !socket?.authorizationError)
+    const isRefused = CERTIFICATE_CODE.test(error.code ?? ""); // only Node.js sets `authorizationError`
+    if (authority && isRefused)
+        return new authority_js_1.Untrusted(authority_js_1.CANNOT_CHECK);
+    if (authority || !(isRefused || socket?.authorizationError))
         return new authority_js_1.HandshakeFailure(error.message);
-    const reason = String(socket.authorizationError);
+    const reason = String(socket?.authorizationError ?? error.code);
     const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
     const advice = isForOtherHost
         ? `use a host that it names. ${error.message}`

@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.withNamesInQuery = withNamesInQuery;
+exports.isInDefaultZone = isInDefaultZone;
 exports.checkLockName = checkLockName;
 // Where a request has its names: in the query, or for older servers in the path, which a proxy may change.
 const errors_js_1 = require("../errors.js");
@@ -9,6 +10,10 @@ const NAME = /(?<=^(?:locks|queues|limits)\/|^limits\/[^/]+\/overrides\/)[^/:]+/
 function withNamesInQuery(path) {
     const names = path.match(NAME);
     return names ? `${path.replace(NAME, "-")}?name=${names.join("&name=")}` : path;
+}
+/** Whether the path is absolute, and of a route that each zone has, but names no zone. */
+function isInDefaultZone(path) {
+    return /^\/v1\/(locks|tickets|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
 }
 /** Throws if the answer is about another lock than the path. A proxy can only have removed `/` or `.`. */
 function checkLockName(path, { lock }) {

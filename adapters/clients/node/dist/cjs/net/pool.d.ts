@@ -11,7 +11,10 @@ export interface Route {
 type Options = https.RequestOptions & Pick<Route, "authority">;
 /** The options of a request that select its connection. */
 export declare function connectionFor({ url, ip, ca, authority }: Route): Options;
-/** Calls `write` when the socket is connected, and with TLS only after its server has passed the check. */
+/**
+ * Calls `write` when the socket is connected, and with TLS only after its server has passed the check.
+ * The socket of an HTTP mock is ready at once: it asks the agent for a connection when it has seen the request.
+ */
 export declare function whenReady(socket: Socket, write: () => void): void;
 export declare function closeIdleConnections(ip: string, port: number): void;
 export {};

@@ -10,41 +10,66 @@ const address_js_1 = require("../settings/address.js");
 const authority_js_1 = require("./authority.js");
 /** A server closes a connection after 60 s of silence. */
 const IDLE_MS = 50_000;
-/** The connections whose server has passed its check. */
-const secured = new WeakSet();
+const NOT_OF_CLUSTER = "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
+/** The connections that may carry no request yet, and the event after which they may. */
+const unready = new WeakMap();
+class PlainAgent extends http.Agent {
+    createConnection(options) {
+        const socket = super.createConnection(options);
+        unready.set(socket, "connect");
+        return socket.once("connect", () => unready.delete(socket));
+    }
+}
 class TlsAgent extends https.Agent {
     getName(options = {}) {
         return `${super.getName(options)}:${options.authority}`;
     }
     createConnection(options) {
         const { authority } = options;
-        const socket = super.createConnection(options);
+        const socket = super.createConnection({
+            ...options,
+            ...(authority && { rejectUnauthorized: false }),
+        });
+        unready.set(socket, "checked");
+        socket.cork(); // an HTTP mock that passes a request on writes it at once
         return socket.once("secureConnect", () => {
-            if (!authority || (0, authority_js_1.isCertifiedBy)(authority, socket.getPeerCertificate(true)))
-                return secured.add(socket);
-            const advice = "check the address and the key, or set ca or TENURE_CA";
-            socket.destroy(new authority_js_1.Untrusted(`its certificate is not trusted, and not from the API key's cluster: ${advice}`));
+            if (authority && !(0, authority_js_1.isCertifiedBy)(authority, socket.getPeerCertificate(true))) {
+                // Deno hides the uses of a certificate, and nock 15 all of it.
+                const isHidden = "deno" in process.versions || !socket.getPeerCertificate()?.raw;
+                return socket.destroy(new authority_js_1.Untrusted(isHidden ? authority_js_1.CANNOT_CHECK : NOT_OF_CLUSTER));
+            }
+            unready.delete(socket);
+            socket.uncork();
+            socket.emit("checked");
         });
     }
 }
 const POOLING = { keepAlive: true, timeout: IDLE_MS };
 const agents = {
-    plain: new http.Agent(POOLING),
+    plain: new PlainAgent(POOLING),
     tls: new TlsAgent(POOLING),
-    // `TlsAgent` checks the chain itself, and a resumed session would have none.
-    cluster: new TlsAgent({ ...POOLING, servername: authority_js_1.CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 }),
+    // `TlsAgent` checks the chain itself, and a resumed session would have none. What bypasses it trusts nobody.
+    cluster: new TlsAgent({
+        ...POOLING,
+        servername: authority_js_1.CLUSTER_NAME,
+        rejectUnauthorized: true,
+        ca: [],
+        maxCachedSessions: 0,
+    }),
 };
 /** The options of a request that select its connection. */
 function connectionFor({ url, ip, ca, authority }) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
     return { protocol: url.protocol, hostname: ip, port: (0, address_js_1.portOf)(url), agent, ca, authority };
 }
-/** Calls `write` when the socket is connected, and with TLS only after its server has passed the check. */
+/**
+ * Calls `write` when the socket is connected, and with TLS only after its server has passed the check.
+ * The socket of an HTTP mock is ready at once: it asks the agent for a connection when it has seen the request.
+ */
 function whenReady(socket, write) {
-    if ("encrypted" in socket && !secured.has(socket))
-        socket.once("secureConnect", () => secured.has(socket) && write());
-    else if (socket.connecting)
-        socket.once("connect", write);
+    const event = unready.get(socket);
+    if (event)
+        socket.once(event, write);
     else
         write();
 }

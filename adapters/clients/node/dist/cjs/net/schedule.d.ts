@@ -4,6 +4,12 @@ export declare const TIMEOUT_MS: {
     first: number;
     most: number;
 };
+/** How long one attempt of a claim waits. `old` is for a server that does not know `ask_again`. */
+export declare const ASK_AGAIN_MS: {
+    least: number;
+    most: number;
+    old: number;
+};
 /** The timeouts and pauses of one request, and the time that it has left. */
 export declare class Schedule {
     #private;
@@ -19,6 +25,8 @@ export declare class Schedule {
     timeOfAttempt({ wait, silence }: Request, isOldForm: boolean): number;
     /** The claim still waits, so earlier failures do not count. `sent` is when its attempt began. */
     onWaiting(sent: number): void;
+    /** The request has queued for so long while the servers answered others, which costs no patience. */
+    postpone(ms: number): void;
     /** A failure starts the patience of a request that has waited. */
     startPatience(): void;
     /** Returns the pause before the next attempt. It is 0 except after a round through all `servers`. */

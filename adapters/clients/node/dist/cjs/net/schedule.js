@@ -1,11 +1,11 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.Schedule = exports.TIMEOUT_MS = void 0;
+exports.Schedule = exports.ASK_AGAIN_MS = exports.TIMEOUT_MS = void 0;
 const time_js_1 = require("../time.js");
 exports.TIMEOUT_MS = { first: 2000, most: 20_000 };
 const PAUSE_MS = { first: 50, most: 500 };
 /** How long one attempt of a claim waits. `old` is for a server that does not know `ask_again`. */
-const ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
+exports.ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
 /** A share of a nearer deadline would be too short for a new connection. */
 const SHARED_MS_MIN = 1500;
 /** The timeouts and pauses of one request, and the time that it has left. */
@@ -19,6 +19,8 @@ class Schedule {
     #patience;
     /** The time at which the request fails in any case. */
     #deadline;
+    #key;
+    #postponed = 0;
     #waitEnd;
     #patienceEnd = Infinity;
     #pause = PAUSE_MS.first;
@@ -31,17 +33,18 @@ class Schedule {
         const share = hasSeveralServers ? Math.min(patience, Math.max(deadline - (0, time_js_1.now)(), SHARED_MS_MIN)) / 3 : Infinity;
         this.timeout = Math.min(Math.max(Math.min(timeout, share, exports.TIMEOUT_MS.first), 2 * latency), exports.TIMEOUT_MS.most);
         this.#firstTimeout = this.timeout;
-        this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
-        this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - (0, time_js_1.now)()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
+        this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, exports.ASK_AGAIN_MS.least), exports.ASK_AGAIN_MS.most) : 0;
+        this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - (0, time_js_1.now)()) / 3, exports.ASK_AGAIN_MS.most), exports.ASK_AGAIN_MS.old);
         this.#patience = patience;
-        this.#deadline = Math.min(key?.expires ?? Infinity, deadline);
+        this.#deadline = deadline;
+        this.#key = key;
         this.#waitEnd = (0, time_js_1.now)() + wait + silence;
     }
     get left() {
         return Math.min(this.#patienceEnd, this.#end) - (0, time_js_1.now)();
     }
     get #end() {
-        return Math.min(this.#waitEnd + this.#patience, this.#deadline);
+        return Math.min(this.#waitEnd + this.#patience + this.#postponed, this.#deadline, this.#key?.expires ?? Infinity);
     }
     /** Whether the claim waits longer than an attempt at an older server, which is silent meanwhile. */
     get outlastsOldAttempt() {
@@ -63,6 +66,13 @@ class Schedule {
         this.timeout = this.#firstTimeout;
         this.#pause = PAUSE_MS.first;
         this.#round = [];
+    }
+    /** The request has queued for so long while the servers answered others, which costs no patience. */
+    postpone(ms) {
+        this.#postponed += ms;
+        this.#patienceEnd += ms;
+        if (this.#key?.uncertain === 0)
+            this.#key.expires += ms;
     }
     /** A failure starts the patience of a request that has waited. */
     startPatience() {

@@ -12,10 +12,12 @@ const outcome_js_1 = require("./outcome.js");
 const overdue_js_1 = require("./overdue.js");
 const paths_js_1 = require("./paths.js");
 const schedule_js_1 = require("./schedule.js");
+const turns_js_1 = require("./turns.js");
 /** After so long without an answer, a client that holds a lease asks for the members. */
 const MEMBERS_MS = 60_000;
 /** The outcome of an attempt that the client has left for a server that it has just found. */
 const LEFT = { ...outcome_js_1.TIMEOUT };
+const NO_TURN = "the request ran out of time behind earlier ones: check the servers, or allow more time";
 /** Sends a request to one server after another, until one knows its outcome. */
 class Transport {
     cleanups;
@@ -24,6 +26,7 @@ class Transport {
     #settings;
     #directory;
     #closer = new AbortController();
+    #turns;
     #zone;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
@@ -39,6 +42,8 @@ class Transport {
         this.#settings = settings;
         this.#zone = settings.zone;
         this.#directory = new directory_js_1.Directory(settings);
+        const place = JSON.stringify([settings.urls, settings.zone]);
+        this.#turns = { renewals: turns_js_1.Turns.named(`renewals ${place}`), others: turns_js_1.Turns.named(place) };
     }
     get directory() {
         return this.#directory;
@@ -78,25 +83,41 @@ class Transport {
     }
     async send(request) {
         this.#directory.resolveNames();
+        this.#warnOfOtherZone(request);
         const { patience = this.patience, signal, isCleanup, background } = request;
         const schedule = new schedule_js_1.Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
         const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-        const progress = { schedule, options, overdue: new overdue_js_1.Overdue(), isOldForm: false };
+        const turns = this.#turns[request.method === "PATCH" ? "renewals" : "others"];
+        const progress = { schedule, options, turns, needsTurn: true, overdue: new overdue_js_1.Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress));
         }
         finally {
+            turns.leave(schedule);
             progress.overdue.close();
         }
     }
+    #warnOfOtherZone({ path }) {
+        if ((this.#zone ?? "default") === "default" || !(0, paths_js_1.isInDefaultZone)(path))
+            return;
+        const advice = "leave out /v1/ to use the client's zone, or begin with /v1/zones/default/";
+        this.log.warnOnce(`a request with an absolute path goes to the zone default, not ${this.#zone}: ${advice}`);
+    }
     async #repeat(request, progress) {
-        const { schedule, options, overdue } = progress;
+        const { schedule, options, overdue, turns } = progress;
         const directory = this.#directory;
         let failures = new failures_js_1.Failures(directory.hosts);
         let configured = directory.preferred;
         let learned = directory.learned(request);
         let hasLeft = false;
-        for (;;) {
+        for (let isRetry = false;; isRetry = true) {
+            if (progress.needsTurn && !turns.tryTake(schedule)) {
+                await turns.queue(schedule, isRetry || request.isCleanup === true, options);
+                if (!isRetry && schedule.left <= 0)
+                    throw new errors_js_1.Unavailable(NO_TURN);
+                if (!isRetry)
+                    [configured, learned] = [directory.preferred, directory.learned(request)];
+            }
             const server = learned ?? configured;
             (0, abort_js_1.throwIfAborted)(options);
             const index = this.#indexOf(request); // before the clock: one from after a long pause would let a late copy pass
@@ -208,9 +229,9 @@ class Transport {
             return request;
         }
     }
-    /** Makes one attempt. Its connection is free or closed afterwards, unless it is overdue. */
+    /** Makes one attempt, and ends its turn. Its connection is free or closed afterwards, unless it is overdue. */
     async #try(server, request, index, progress, mayLeave) {
-        const { schedule, options, overdue, isOldForm } = progress;
+        const { schedule, options, overdue, turns, isOldForm } = progress;
         const attempt = this.#attempt(server, request, index, progress);
         const timeout = schedule.timeOfAttempt(request, isOldForm);
         // An older server's refusal of the next attempt shows that it runs.
@@ -223,6 +244,9 @@ class Transport {
         });
         try {
             outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
+            if ((0, outcome_js_1.isFinal)(outcome) || outcome === outcome_js_1.WAITING || outcome.kind === "old")
+                turns.onServed();
+            progress.needsTurn = outcome !== outcome_js_1.WAITING || isOldForm;
             return outcome;
         }
         finally {
@@ -231,10 +255,11 @@ class Transport {
                 overdue.keep(attempt);
             else
                 attempt.close();
+            turns.leave(schedule);
         }
     }
-    #attempt(server, request, index, { schedule, isOldForm }) {
-        const { askAgain } = schedule;
+    #attempt(server, request, index, { schedule, turns, isOldForm }) {
+        const askAgain = Math.min(schedule.askAgain, turns.mustHurry(schedule) ? schedule_js_1.ASK_AGAIN_MS.least : Infinity);
         const { method, token, key, background, isRaw } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
@@ -253,7 +278,12 @@ class Transport {
             ...request.headers,
         };
         const sent = (0, time_js_1.now)();
-        const onWrite = key && (() => (key.uncertain += 1));
+        const onWrite = () => {
+            if (key)
+                key.uncertain += 1;
+            if (request.silence || (request.wait && isOldForm))
+                turns.leave(schedule);
+        };
         const exchange = server.send({ method, path, headers, body, background, onWrite });
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)

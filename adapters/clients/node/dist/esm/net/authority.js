@@ -1,5 +1,6 @@
 import { X509Certificate, createHash } from "node:crypto";
 export const CLUSTER_NAME = "tenure.internal";
+export const CANNOT_CHECK = "this runtime or HTTP mock cannot check a certificate by the API key: set ca or TENURE_CA";
 const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
 const ISSUERS_MAX = 2;
 export class HandshakeFailure extends Error {

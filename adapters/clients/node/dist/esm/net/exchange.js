@@ -1,7 +1,10 @@
 import * as http from "node:http";
+import * as https from "node:https";
+import { Socket } from "node:net";
 import { urlToHttpOptions } from "node:url";
-import { HandshakeFailure, Untrusted } from "./authority.js";
+import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
 import { connectionFor, whenReady } from "./pool.js";
+const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
 export class Exchange {
     answer;
     #outgoing;
@@ -23,7 +26,7 @@ export class Exchange {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
         const { method, path, headers, body, background, onWrite } = this.#outgoing;
-        const request = http.request({
+        const request = (route.url.protocol === "https:" ? https : http).request({
             ...connectionFor(route),
             auth: urlToHttpOptions(route.url).auth,
             method,
@@ -33,6 +36,8 @@ export class Exchange {
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
+            if (route.authority && !(socket instanceof Socket))
+                return request.emit("error", new Untrusted(CANNOT_CHECK));
             if (background)
                 socket.unref();
             whenReady(socket, () => {
@@ -47,7 +52,9 @@ export class Exchange {
         });
         const incoming = await answerTo(request).catch((error) => {
             const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
-            throw isOfHandshake ? explained(error, route, request.socket) : error;
+            throw isOfHandshake || CERTIFICATE_CODE.test(error.code ?? "")
+                ? explained(error, route, request.socket)
+                : error;
         });
         this.#request = undefined;
         return incoming;
@@ -66,9 +73,12 @@ function answerTo(request) {
 function explained(error, { authority }, socket) {
     if (error instanceof Untrusted)
         return error;
-    if (authority || !socket?.authorizationError)
+    const isRefused = CERTIFICATE_CODE.test(error.code ?? "");
+    if (authority && isRefused)
+        return new Untrusted(CANNOT_CHECK);
+    if (authority || !(isRefused || socket?.authorizationError))
         return new HandshakeFailure(error.message);
-    const reason = String(socket.authorizationError);
+    const reason = String(socket?.authorizationError ?? error.code);
     const isForOtherHost = reason === "ERR_TLS_CERT_ALTNAME_INVALID";
     const advice = isForOtherHost
         ? `use a host that it names. ${error.message}`

@@ -4,6 +4,9 @@ export function withNamesInQuery(path) {
     const names = path.match(NAME);
     return names ? `${path.replace(NAME, "-")}?name=${names.join("&name=")}` : path;
 }
+export function isInDefaultZone(path) {
+    return /^\/v1\/(locks|tickets|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
+}
 export function checkLockName(path, { lock }) {
     const name = decodeURIComponent(path.match(NAME)?.[0] ?? "");
     if (lock === undefined || lock.split(/[/.]/).length >= name.split(/[/.]/).length)

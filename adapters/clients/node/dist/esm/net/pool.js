@@ -1,39 +1,60 @@
 import * as http from "node:http";
 import * as https from "node:https";
 import { portOf } from "../settings/address.js";
-import { CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
+import { CANNOT_CHECK, CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
 const IDLE_MS = 50_000;
-const secured = new WeakSet();
+const NOT_OF_CLUSTER = "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
+const unready = new WeakMap();
+class PlainAgent extends http.Agent {
+    createConnection(options) {
+        const socket = super.createConnection(options);
+        unready.set(socket, "connect");
+        return socket.once("connect", () => unready.delete(socket));
+    }
+}
 class TlsAgent extends https.Agent {
     getName(options = {}) {
         return `${super.getName(options)}:${options.authority}`;
     }
     createConnection(options) {
         const { authority } = options;
-        const socket = super.createConnection(options);
+        const socket = super.createConnection({
+            ...options,
+            ...(authority && { rejectUnauthorized: false }),
+        });
+        unready.set(socket, "checked");
+        socket.cork();
         return socket.once("secureConnect", () => {
-            if (!authority || isCertifiedBy(authority, socket.getPeerCertificate(true)))
-                return secured.add(socket);
-            const advice = "check the address and the key, or set ca or TENURE_CA";
-            socket.destroy(new Untrusted(`its certificate is not trusted, and not from the API key's cluster: ${advice}`));
+            if (authority && !isCertifiedBy(authority, socket.getPeerCertificate(true))) {
+                const isHidden = "deno" in process.versions || !socket.getPeerCertificate()?.raw;
+                return socket.destroy(new Untrusted(isHidden ? CANNOT_CHECK : NOT_OF_CLUSTER));
+            }
+            unready.delete(socket);
+            socket.uncork();
+            socket.emit("checked");
         });
     }
 }
 const POOLING = { keepAlive: true, timeout: IDLE_MS };
 const agents = {
-    plain: new http.Agent(POOLING),
+    plain: new PlainAgent(POOLING),
     tls: new TlsAgent(POOLING),
-    cluster: new TlsAgent({ ...POOLING, servername: CLUSTER_NAME, rejectUnauthorized: false, maxCachedSessions: 0 }),
+    cluster: new TlsAgent({
+        ...POOLING,
+        servername: CLUSTER_NAME,
+        rejectUnauthorized: true,
+        ca: [],
+        maxCachedSessions: 0,
+    }),
 };
 export function connectionFor({ url, ip, ca, authority }) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
     return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority };
 }
 export function whenReady(socket, write) {
-    if ("encrypted" in socket && !secured.has(socket))
-        socket.once("secureConnect", () => secured.has(socket) && write());
-    else if (socket.connecting)
-        socket.once("connect", write);
+    const event = unready.get(socket);
+    if (event)
+        socket.once(event, write);
     else
         write();
 }

@@ -1,7 +1,7 @@
 import { now } from "../time.js";
 export const TIMEOUT_MS = { first: 2000, most: 20_000 };
 const PAUSE_MS = { first: 50, most: 500 };
-const ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
+export const ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
 const SHARED_MS_MIN = 1500;
 export class Schedule {
     askAgain;
@@ -10,6 +10,8 @@ export class Schedule {
     #oldWait;
     #patience;
     #deadline;
+    #key;
+    #postponed = 0;
     #waitEnd;
     #patienceEnd = Infinity;
     #pause = PAUSE_MS.first;
@@ -22,14 +24,15 @@ export class Schedule {
         this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
         this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - now()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
         this.#patience = patience;
-        this.#deadline = Math.min(key?.expires ?? Infinity, deadline);
+        this.#deadline = deadline;
+        this.#key = key;
         this.#waitEnd = now() + wait + silence;
     }
     get left() {
         return Math.min(this.#patienceEnd, this.#end) - now();
     }
     get #end() {
-        return Math.min(this.#waitEnd + this.#patience, this.#deadline);
+        return Math.min(this.#waitEnd + this.#patience + this.#postponed, this.#deadline, this.#key?.expires ?? Infinity);
     }
     get outlastsOldAttempt() {
         return this.askAgain > 0 && this.#waitEnd - now() > this.#oldWait;
@@ -47,6 +50,12 @@ export class Schedule {
         this.timeout = this.#firstTimeout;
         this.#pause = PAUSE_MS.first;
         this.#round = [];
+    }
+    postpone(ms) {
+        this.#postponed += ms;
+        this.#patienceEnd += ms;
+        if (this.#key?.uncertain === 0)
+            this.#key.expires += ms;
     }
     startPatience() {
         this.#patienceEnd = Math.min(this.#patienceEnd, now() + this.#patience);

@@ -1,15 +1,17 @@
 import { throwIfAborted, within } from "../abort.js";
 import { Cleanups } from "../cleanups.js";
-import { TenureError, refusal } from "../errors.js";
+import { TenureError, Unavailable, refusal } from "../errors.js";
 import { now, span } from "../time.js";
 import { Directory } from "./directory.js";
 import { Failures } from "./failures.js";
 import { TIMEOUT, WAITING, failureOf, isFinal, outcomeOf } from "./outcome.js";
 import { Overdue } from "./overdue.js";
-import { checkLockName, withNamesInQuery } from "./paths.js";
-import { Schedule, TIMEOUT_MS } from "./schedule.js";
+import { checkLockName, isInDefaultZone, withNamesInQuery } from "./paths.js";
+import { ASK_AGAIN_MS, Schedule, TIMEOUT_MS } from "./schedule.js";
+import { Turns } from "./turns.js";
 const MEMBERS_MS = 60_000;
 const LEFT = { ...TIMEOUT };
+const NO_TURN = "the request ran out of time behind earlier ones: check the servers, or allow more time";
 export class Transport {
     cleanups;
     patience;
@@ -17,6 +19,7 @@ export class Transport {
     #settings;
     #directory;
     #closer = new AbortController();
+    #turns;
     #zone;
     #indexes = { zone: "0", raw: "0" };
     #latency = 0;
@@ -29,6 +32,8 @@ export class Transport {
         this.#settings = settings;
         this.#zone = settings.zone;
         this.#directory = new Directory(settings);
+        const place = JSON.stringify([settings.urls, settings.zone]);
+        this.#turns = { renewals: Turns.named(`renewals ${place}`), others: Turns.named(place) };
     }
     get directory() {
         return this.#directory;
@@ -64,25 +69,41 @@ export class Transport {
     }
     async send(request) {
         this.#directory.resolveNames();
+        this.#warnOfOtherZone(request);
         const { patience = this.patience, signal, isCleanup, background } = request;
         const schedule = new Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
         const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-        const progress = { schedule, options, overdue: new Overdue(), isOldForm: false };
+        const turns = this.#turns[request.method === "PATCH" ? "renewals" : "others"];
+        const progress = { schedule, options, turns, needsTurn: true, overdue: new Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress));
         }
         finally {
+            turns.leave(schedule);
             progress.overdue.close();
         }
     }
+    #warnOfOtherZone({ path }) {
+        if ((this.#zone ?? "default") === "default" || !isInDefaultZone(path))
+            return;
+        const advice = "leave out /v1/ to use the client's zone, or begin with /v1/zones/default/";
+        this.log.warnOnce(`a request with an absolute path goes to the zone default, not ${this.#zone}: ${advice}`);
+    }
     async #repeat(request, progress) {
-        const { schedule, options, overdue } = progress;
+        const { schedule, options, overdue, turns } = progress;
         const directory = this.#directory;
         let failures = new Failures(directory.hosts);
         let configured = directory.preferred;
         let learned = directory.learned(request);
         let hasLeft = false;
-        for (;;) {
+        for (let isRetry = false;; isRetry = true) {
+            if (progress.needsTurn && !turns.tryTake(schedule)) {
+                await turns.queue(schedule, isRetry || request.isCleanup === true, options);
+                if (!isRetry && schedule.left <= 0)
+                    throw new Unavailable(NO_TURN);
+                if (!isRetry)
+                    [configured, learned] = [directory.preferred, directory.learned(request)];
+            }
             const server = learned ?? configured;
             throwIfAborted(options);
             const index = this.#indexOf(request);
@@ -188,7 +209,7 @@ export class Transport {
         }
     }
     async #try(server, request, index, progress, mayLeave) {
-        const { schedule, options, overdue, isOldForm } = progress;
+        const { schedule, options, overdue, turns, isOldForm } = progress;
         const attempt = this.#attempt(server, request, index, progress);
         const timeout = schedule.timeOfAttempt(request, isOldForm);
         const ifSilent = isOldForm && schedule.outlastsOldAttempt ? WAITING : TIMEOUT;
@@ -200,6 +221,9 @@ export class Transport {
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
+            if (isFinal(outcome) || outcome === WAITING || outcome.kind === "old")
+                turns.onServed();
+            progress.needsTurn = outcome !== WAITING || isOldForm;
             return outcome;
         }
         finally {
@@ -208,10 +232,11 @@ export class Transport {
                 overdue.keep(attempt);
             else
                 attempt.close();
+            turns.leave(schedule);
         }
     }
-    #attempt(server, request, index, { schedule, isOldForm }) {
-        const { askAgain } = schedule;
+    #attempt(server, request, index, { schedule, turns, isOldForm }) {
+        const askAgain = Math.min(schedule.askAgain, turns.mustHurry(schedule) ? ASK_AGAIN_MS.least : Infinity);
         const { method, token, key, background, isRaw } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
@@ -230,7 +255,12 @@ export class Transport {
             ...request.headers,
         };
         const sent = now();
-        const onWrite = key && (() => (key.uncertain += 1));
+        const onWrite = () => {
+            if (key)
+                key.uncertain += 1;
+            if (request.silence || (request.wait && isOldForm))
+                turns.leave(schedule);
+        };
         const exchange = server.send({ method, path, headers, body, background, onWrite });
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)

@@ -1,0 +1,47 @@
+import { within } from "../abort.js";
+import { now } from "../time.js";
+const TURNS = 32;
+export class Turns {
+    static #byName = new Map();
+    #holders = new Set();
+    #urgent = new Map();
+    #others = new Map();
+    #servedAt = 0;
+    static named(name) {
+        if (!this.#byName.has(name))
+            this.#byName.set(name, new Turns());
+        return this.#byName.get(name);
+    }
+    mustHurry(request) {
+        return this.#holders.has(request) && this.#holders.size > TURNS / 2;
+    }
+    tryTake(request) {
+        if (this.#holders.size < TURNS)
+            this.#holders.add(request);
+        return this.#holders.has(request);
+    }
+    async queue(request, isUrgent, options) {
+        const turn = new Promise((begin) => (isUrgent ? this.#urgent : this.#others).set(request, begin));
+        request.startPatience();
+        for (let since = now(); !this.#holders.has(request) && request.left > 0;) {
+            await within(request.left, [turn], options);
+            request.postpone(Math.max(this.#servedAt - since, 0));
+            since = Math.max(since, this.#servedAt);
+        }
+    }
+    onServed() {
+        this.#servedAt = now();
+    }
+    leave(request) {
+        if (this.#urgent.delete(request) || this.#others.delete(request) || !this.#holders.delete(request))
+            return;
+        const queue = this.#urgent.size > 0 ? this.#urgent : this.#others;
+        const [first] = queue;
+        if (!first)
+            return;
+        const [next, begin] = first;
+        queue.delete(next);
+        this.#holders.add(next);
+        begin();
+    }
+}

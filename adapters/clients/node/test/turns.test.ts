@@ -1,0 +1,74 @@
+// How many requests are under way, and in which order the others follow.
+import assert from "node:assert/strict";
+import { EventEmitter, once } from "node:events";
+import { type TestContext, test } from "node:test";
+import { Client } from "tenure";
+import { GRANT, WAITING, mock, problem, suspender } from "./mock.js";
+
+const TURNS = 32;
+const times = <T>(length: number, call: () => Promise<T>) => Promise.all(Array.from({ length }, call));
+
+/** A client that holds a lock, and whose turns are all taken until `answer` is called. */
+async function crowded(t: TestContext) {
+    const [events, suspend] = [new EventEmitter(), suspender(t)];
+    const held: (() => void)[] = [];
+    const { urls, seen } = await mock(t, async ({ url }, count) => {
+        if (count === 1) suspend(10_000); // a slow answer gives later attempts the longest timeout
+        if (url.includes("/crowd/")) await new Promise<void>((go) => events.emit(`held ${held.push(go)}`));
+        return GRANT;
+    });
+    const client = new Client({ urls });
+    t.after(() => client.close());
+    const lock = await client.lock("own", { ttl: "1h", wait: 0, renew: false });
+    times(TURNS, () => client.push("crowd", "x")).catch(() => {});
+    await once(events, `held ${TURNS}`);
+    const later = () => seen.slice(1 + TURNS).map(({ method }) => method);
+    return { urls, client, lock, suspend, later, answer: () => held.pop()!() };
+}
+
+test("a renewal passes a crowd, and a release gets the next turn, before the request of any client", async (t) => {
+    const { urls, lock, later, answer } = await crowded(t);
+    const push = new Client({ urls }).push("q", "x");
+    await lock.renew();
+    const release = lock.release();
+    answer();
+    await Promise.all([push, release]);
+    assert.deepEqual(later(), ["PATCH", "DELETE", "POST"]);
+});
+
+test("while servers answer, the time before a turn uses up no patience, key or lease", async (t) => {
+    const { client, suspend, later, answer } = await crowded(t);
+    const calls = Promise.all([client.lock("a", { wait: 0, renew: false }), client.push("q", "x")]);
+    await new Promise(setImmediate);
+    suspend(60_000);
+    answer();
+    assert((await calls)[0].held);
+    assert.deepEqual(later(), ["POST", "POST"]);
+});
+
+test("a signal, a timeout or the patience ends the wait for a turn, and the turn goes to the next", async (t) => {
+    const { urls, client, later, answer } = await crowded(t);
+    await assert.rejects(client.lock("a", { signal: AbortSignal.timeout(10) }), { name: "TimeoutError" });
+    await assert.rejects(client.lock("a", { wait: 0, timeout: 100 }), { code: "unavailable" });
+    await assert.rejects(new Client({ urls, patience: 10 }).lock("a"), /behind earlier ones/);
+    answer();
+    await client.push("q", "x");
+    assert.deepEqual(later(), ["POST"]);
+});
+
+for (const kind of ["claims", "claims at an older server", "watches"]) {
+    test(`waiting ${kind} do not use up the turns`, { timeout: 60_000 }, async (t) => {
+        const events = new EventEmitter();
+        let open = 0;
+        const { urls } = await mock(t, ({ body, response }) => {
+            if (body["ask_again"] && kind !== "claims")
+                return [400, { ...problem(400, "unknown-field")[1], field: "name" }];
+            if (body["ask_again"] === "50ms") return WAITING;
+            response.on("close", () => (open -= 1));
+            return void events.emit(`open ${++open}`);
+        });
+        await using client = new Client({ urls });
+        const wait = () => (kind === "watches" ? client.request("GET", "events", { wait: "1m" }) : client.lock("a"));
+        await Promise.race([times(2 * TURNS, wait), once(events, `open ${2 * TURNS}`)]);
+    });
+}
