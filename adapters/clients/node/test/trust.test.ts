@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, after, test } from "node:test";
 import { Client } from "tenure";
-import { mock, runProgram, variablesOf } from "./mock.js";
+import { GRANT, mock, runProgram, variablesOf } from "./mock.js";
 
 const folder = mkdtempSync(join(tmpdir(), "tenure-"));
 after(() => rmSync(folder, { recursive: true }));
@@ -172,13 +172,32 @@ test("the system's authorities get a key from a file only at an address of that 
     assert.equal(await runProgram(program), `Bearer ${apiKey}\n`);
 });
 
+test("a crowd does not take the connection of renewals", async (t) => {
+    const { key, pem } = leafOf(ours, "IP:127.0.0.1");
+    const ports = { renewals: new Set<unknown>(), others: new Set<unknown>() };
+    const { urls } = await mock(
+        t,
+        ({ method, url, response }) => {
+            ports[method === "PATCH" ? "renewals" : "others"].add(response.socket?.remotePort);
+            return url.includes("/crowd/") ? undefined : GRANT;
+        },
+        { tls: { key, cert: pem } },
+    );
+    await using client = new Client({ urls: `https://${urls}`, ca: ours.pem });
+    const lock = await client.lock("a", { renew: false });
+    for (let count = 0; count < 20; count += 1) client.push("crowd", "x").catch(() => {});
+    await lock.renew();
+    await client.push("q", "x");
+    assert(![...ports.renewals].some((port) => ports.others.has(port)));
+});
+
 /** Pushes in a program that begins with `setup`: to a server of the key's cluster, and to a foreign one. */
 async function pushAfter(t: TestContext, setup: string): Promise<string> {
     const [own, foreign] = [await serve(t, leafOf(ours), ours), await serve(t, leafOf(theirs), theirs)];
     // A key from a file goes to other addresses only with the proof of its authority.
     variablesOf(t)({ TENURE_CLIENT_FILE: fileOf(`api_key = "${apiKeyOf(ours)}"\nurls = "${own.urls}"`) });
     const said = await runProgram(`${setup}
-    for (const urls of ["${own.urls}", "${foreign.urls}"])
+    for (const urls of ["${own.urls}", "https://${foreign.urls}"])
         console.log(await new tenure.Client({ urls }).push("q", "x").catch((error) => error.message));`);
     assert.deepEqual(foreign.seen, []);
     return said;

@@ -60,7 +60,8 @@ for (const kind of ["claims", "claims at an older server", "watches"]) {
     test(`waiting ${kind} do not use up the turns`, { timeout: 60_000 }, async (t) => {
         const events = new EventEmitter();
         let open = 0;
-        const { urls } = await mock(t, ({ body, response }) => {
+        const { urls } = await mock(t, ({ url, body, response }) => {
+            if (url.endsWith(":withdraw")) return [200, {}];
             if (body["ask_again"] && kind !== "claims")
                 return [400, { ...problem(400, "unknown-field")[1], field: "name" }];
             if (body["ask_again"] === "50ms") return WAITING;

@@ -18,6 +18,8 @@ export interface Outgoing {
     isAnonymous?: boolean;
     /** The request keeps no process alive. */
     background?: boolean;
+    /** Its TLS connection is kept for renewals. A crowd would take it, and slow down the next handshake. */
+    isReserved?: boolean;
     /** Called once, before the first byte of the request is written. */
     onWrite?: () => void;
 }
@@ -57,9 +59,9 @@ export class Exchange {
 
     async #transmit(route: Route): Promise<Incoming> {
         if (this.#isClosed) throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, isReserved, onWrite } = this.#outgoing;
         const request = (route.url.protocol === "https:" ? https : http).request({
-            ...connectionFor(route),
+            ...connectionFor(route, isReserved),
             auth: urlToHttpOptions(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,

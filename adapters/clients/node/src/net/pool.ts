@@ -21,7 +21,7 @@ export interface Route {
     authority?: string;
 }
 
-type Options = https.RequestOptions & Pick<Route, "authority">;
+type Options = https.RequestOptions & Pick<Route, "authority"> & { isReserved?: boolean };
 
 /** The connections that may carry no request yet, and the event after which they may. */
 const unready = new WeakMap<Duplex, "connect" | "checked">();
@@ -36,7 +36,7 @@ class PlainAgent extends http.Agent {
 
 class TlsAgent extends https.Agent {
     override getName(options: Options = {}): string {
-        return `${super.getName(options)}:${options.authority}`;
+        return `${super.getName(options)}:${options.authority}:${options.isReserved}`;
     }
 
     override createConnection(options: Options): Duplex {
@@ -75,9 +75,9 @@ const agents = {
 };
 
 /** The options of a request that select its connection. */
-export function connectionFor({ url, ip, ca, authority }: Route): Options {
+export function connectionFor({ url, ip, ca, authority }: Route, isReserved = false): Options {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
-    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority };
+    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority, isReserved };
 }
 
 /**

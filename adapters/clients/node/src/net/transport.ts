@@ -288,7 +288,8 @@ export class Transport {
             if (key) key.uncertain += 1;
             if (request.silence || (request.wait && isOldForm)) turns.leave(schedule);
         };
-        const exchange = server.send({ method, path, headers, body, background, onWrite });
+        const isReserved = turns === this.#turns.renewals && this.#turns.others.isCrowded;
+        const exchange = server.send({ method, path, headers, body, background, isReserved, onWrite });
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
             const answered = incoming.headers["lock-index"];

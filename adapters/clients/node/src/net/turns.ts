@@ -19,9 +19,13 @@ export class Turns {
         return this.#byName.get(name)!;
     }
 
+    get isCrowded(): boolean {
+        return this.#holders.size > TURNS / 2;
+    }
+
     /** Whether the request has a turn that others may soon need. */
     mustHurry(request: Schedule): boolean {
-        return this.#holders.has(request) && this.#holders.size > TURNS / 2;
+        return this.#holders.has(request) && this.isCrowded;
     }
 
     tryTake(request: Schedule): boolean {

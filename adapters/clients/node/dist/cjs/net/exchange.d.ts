@@ -9,6 +9,8 @@ export interface Outgoing {
     isAnonymous?: boolean;
     /** The request keeps no process alive. */
     background?: boolean;
+    /** Its TLS connection is kept for renewals. A crowd would take it, and slow down the next handshake. */
+    isReserved?: boolean;
     /** Called once, before the first byte of the request is written. */
     onWrite?: () => void;
 }

@@ -32,9 +32,9 @@ class Exchange {
     async #transmit(route) {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, isReserved, onWrite } = this.#outgoing;
         const request = (route.url.protocol === "https:" ? https : http).request({
-            ...(0, pool_js_1.connectionFor)(route),
+            ...(0, pool_js_1.connectionFor)(route, isReserved),
             auth: (0, node_url_1.urlToHttpOptions)(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,

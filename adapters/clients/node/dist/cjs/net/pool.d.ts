@@ -8,9 +8,11 @@ export interface Route {
     /** The ID of the authority to trust, instead of `ca` and the system's. */
     authority?: string;
 }
-type Options = https.RequestOptions & Pick<Route, "authority">;
+type Options = https.RequestOptions & Pick<Route, "authority"> & {
+    isReserved?: boolean;
+};
 /** The options of a request that select its connection. */
-export declare function connectionFor({ url, ip, ca, authority }: Route): Options;
+export declare function connectionFor({ url, ip, ca, authority }: Route, isReserved?: boolean): Options;
 /**
  * Calls `write` when the socket is connected, and with TLS only after its server has passed the check.
  * The socket of an HTTP mock is ready at once: it asks the agent for a connection when it has seen the request.

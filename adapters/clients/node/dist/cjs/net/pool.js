@@ -22,7 +22,7 @@ class PlainAgent extends http.Agent {
 }
 class TlsAgent extends https.Agent {
     getName(options = {}) {
-        return `${super.getName(options)}:${options.authority}`;
+        return `${super.getName(options)}:${options.authority}:${options.isReserved}`;
     }
     createConnection(options) {
         const { authority } = options;
@@ -58,9 +58,9 @@ const agents = {
     }),
 };
 /** The options of a request that select its connection. */
-function connectionFor({ url, ip, ca, authority }) {
+function connectionFor({ url, ip, ca, authority }, isReserved = false) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
-    return { protocol: url.protocol, hostname: ip, port: (0, address_js_1.portOf)(url), agent, ca, authority };
+    return { protocol: url.protocol, hostname: ip, port: (0, address_js_1.portOf)(url), agent, ca, authority, isReserved };
 }
 /**
  * Calls `write` when the socket is connected, and with TLS only after its server has passed the check.

@@ -5,6 +5,7 @@ export declare class Turns {
     #private;
     /** Clients share their turns like their connections, since a program may make a client for each task. */
     static named(name: string): Turns;
+    get isCrowded(): boolean;
     /** Whether the request has a turn that others may soon need. */
     mustHurry(request: Schedule): boolean;
     tryTake(request: Schedule): boolean;

@@ -18,9 +18,12 @@ class Turns {
             this.#byName.set(name, new Turns());
         return this.#byName.get(name);
     }
+    get isCrowded() {
+        return this.#holders.size > TURNS / 2;
+    }
     /** Whether the request has a turn that others may soon need. */
     mustHurry(request) {
-        return this.#holders.has(request) && this.#holders.size > TURNS / 2;
+        return this.#holders.has(request) && this.isCrowded;
     }
     tryTake(request) {
         if (this.#holders.size < TURNS)

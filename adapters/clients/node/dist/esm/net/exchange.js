@@ -25,9 +25,9 @@ export class Exchange {
     async #transmit(route) {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, isReserved, onWrite } = this.#outgoing;
         const request = (route.url.protocol === "https:" ? https : http).request({
-            ...connectionFor(route),
+            ...connectionFor(route, isReserved),
             auth: urlToHttpOptions(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,

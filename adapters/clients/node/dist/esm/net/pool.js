@@ -14,7 +14,7 @@ class PlainAgent extends http.Agent {
 }
 class TlsAgent extends https.Agent {
     getName(options = {}) {
-        return `${super.getName(options)}:${options.authority}`;
+        return `${super.getName(options)}:${options.authority}:${options.isReserved}`;
     }
     createConnection(options) {
         const { authority } = options;
@@ -47,9 +47,9 @@ const agents = {
         maxCachedSessions: 0,
     }),
 };
-export function connectionFor({ url, ip, ca, authority }) {
+export function connectionFor({ url, ip, ca, authority }, isReserved = false) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
-    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority };
+    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority, isReserved };
 }
 export function whenReady(socket, write) {
     const event = unready.get(socket);

@@ -261,7 +261,8 @@ export class Transport {
             if (request.silence || (request.wait && isOldForm))
                 turns.leave(schedule);
         };
-        const exchange = server.send({ method, path, headers, body, background, onWrite });
+        const isReserved = turns === this.#turns.renewals && this.#turns.others.isCrowded;
+        const exchange = server.send({ method, path, headers, body, background, isReserved, onWrite });
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)
                 this.#latency = now() - sent;

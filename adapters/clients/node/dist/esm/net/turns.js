@@ -12,8 +12,11 @@ export class Turns {
             this.#byName.set(name, new Turns());
         return this.#byName.get(name);
     }
+    get isCrowded() {
+        return this.#holders.size > TURNS / 2;
+    }
     mustHurry(request) {
-        return this.#holders.has(request) && this.#holders.size > TURNS / 2;
+        return this.#holders.has(request) && this.isCrowded;
     }
     tryTake(request) {
         if (this.#holders.size < TURNS)
