@@ -19,7 +19,7 @@ from pathlib import Path
 
 import java_manual
 import sites
-from cases import CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
+from cases import ALONE, CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
 from cluster import Cluster
 from program import ENVIRONMENT, Program, installed
 from scene import Clusters, Driver, Refused, Scene, Unsafe
@@ -377,13 +377,15 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
         await asyncio.gather(*checks)  # first, since they need the processor and the cases time
         for test in run.idle_tests:
             await test()
-        if plays := run.plays([case for case in CASES if case not in SLOW + HEAVY], drivers):
+        usual = [case for case in CASES if case not in SLOW + HEAVY + ALONE]
+        if plays := run.plays(usual, drivers):
             await start(clusters.plain, clusters.secure)
             await run.cases(plays)
             for cluster in (clusters.plain, clusters.secure):
                 cluster.stop()  # even idle servers take processor time
         await run.cases(run.plays(SLOW, drivers))
         await run.cases(run.plays(HEAVY, drivers), HEAVY_CASES_AT_ONCE)
+        await run.cases(run.plays(ALONE, drivers), at_once=1)
         await run.sites(drivers)  # alone, since servers without processor time lose their quorum
     finally:
         for name, cluster in vars(clusters).items():

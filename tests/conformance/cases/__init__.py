@@ -22,9 +22,9 @@ from . import (
     withdrawals,
     zones,
 )
-from .rules import CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
+from .rules import ALONE, CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
 
-__all__ = ["CASES", "HEAVY", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
+__all__ = ["ALONE", "CASES", "HEAVY", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
 __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
 __all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
 __all__ += ["bursts", "withdrawals", "zones"]

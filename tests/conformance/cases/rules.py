@@ -10,6 +10,7 @@ from program import Installed
 from scene import Call, Scene, Unsafe, safe
 
 Case = Callable[[Scene], Awaitable[None]]
+ALONE: list[Case] = []
 CASES: list[Case] = []
 HEAVY: list[Case] = []
 LEFT_OUT: set[tuple[Case, str]] = set()
@@ -61,6 +62,12 @@ def slow(function: Case) -> Case:
 def heavy(function: Case) -> Case:
     """Like `slow`, for a case that keeps the processor busy. Only a few of these run at once."""
     HEAVY.append(function)
+    return function
+
+
+def alone(function: Case) -> Case:
+    """Like `heavy`, for a case that needs the whole machine."""
+    ALONE.append(function)
     return function
 
 

@@ -35,6 +35,8 @@ struct Request {
     limits: Option<String>,
     labels: Option<String>,
     count: u8,
+    prefix: Option<String>,
+    tasks: u32,
     ttl_ms: u64,
     wait_ms: u64,
     block_ms: u64,
@@ -130,7 +132,7 @@ impl Driver {
                 answer(id, Ok(json!({})));
             }
             "lock" | "take" | "campaign" => self.begin_claim(request),
-            "check" | "proclaim" | "release" | "done" | "fail" | "resign" => {
+            "check" | "renew" | "proclaim" | "release" | "done" | "fail" | "resign" => {
                 let task = lock(&self.handles).get(&request.handle).cloned();
                 if task.is_none_or(|task| task.try_send(request).is_err()) {
                     println!("{}", json!({ "id": id, "error": "no-such-handle" }));
@@ -159,7 +161,7 @@ impl Driver {
                     let (task, requests) = mpsc::channel(64);
                     lock(&handles).insert(id, task);
                     answer(id, Ok(held.describe()));
-                    work(id, held, requests).await;
+                    work(&client, id, held, requests).await;
                 }
                 Err(error) => answer(id, Err(error)),
             }
@@ -236,14 +238,14 @@ async fn claim(client: &Client, request: Request) -> Result<Held, Error> {
         claim = claim.timeout(Duration::from_millis(timeout_ms));
     }
     claim = match request.renew {
-        Some(false) => claim.expires(ttl),
+        Some(false) => claim.ttl(ttl).no_renewal(),
         _ => claim.ttl(ttl),
     };
     claim.wait(wait).acquire().await.map(Held::Lock)
 }
 
 /// Works in steps until the client tells of a loss, and serves the requests for the handle.
-async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>) {
+async fn work(client: &Client, handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>) {
     let (mut untold, mut trusted, mut is_notified) = (0.0, 0.0, false);
     loop {
         let at = monotonic();
@@ -273,6 +275,12 @@ async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>
                 let at = monotonic();
                 Ok(json!({ "at": at, "held": held.guard().is_held() }))
             }
+            ("renew", _) => {
+                let (id, client, proof) = (request.id, client.clone(), held.guard().proof());
+                let ttl = (request.ttl_ms > 0).then_some(Duration::from_millis(request.ttl_ms));
+                spawn(async move { answer(id, client.renew(proof, ttl).await.map(|_| json!({}))) });
+                continue;
+            }
             ("proclaim", Held::Lead(leadership)) => {
                 leadership.proclaim(request.value).await.map(|_| json!({}))
             }
@@ -286,6 +294,7 @@ async fn work(handle: u64, mut held: Held, mut requests: mpsc::Receiver<Request>
 async fn call(client: Client, request: Request) -> Result<Value, Error> {
     let name = &request.name;
     match request.op.as_str() {
+        "burst" => return burst(&client, &request).await,
         "push" => {
             let mut push = client.push(&request.queue, request.data);
             if let Some(pairs) = &request.channel {
@@ -325,6 +334,23 @@ async fn call(client: Client, request: Request) -> Result<Value, Error> {
         _ => return Err(Error::Options("the driver has no such operation")),
     }
     Ok(json!({}))
+}
+
+/// Starts all tasks at once. Each takes a lock, and releases it.
+async fn burst(client: &Client, request: &Request) -> Result<Value, Error> {
+    let ttl = Duration::from_millis(request.ttl_ms);
+    let wait = Duration::from_millis(request.wait_ms);
+    let mut tasks = Vec::new();
+    for number in 0..request.tasks {
+        let own = request.prefix.as_ref().map(|it| format!("{it}{number}"));
+        let name = own.as_deref().unwrap_or(&request.name);
+        let claim = client.lock(name).ttl(ttl).wait(wait);
+        tasks.push(spawn(async move { claim.acquire().await?.release().await }));
+    }
+    for task in tasks {
+        task.await.expect("the task does not panic")?;
+    }
+    Ok(json!({ "finished": request.tasks }))
 }
 
 fn describe(leader: &Leader) -> Value {
