@@ -197,8 +197,8 @@ async function pushAfter(t: TestContext, setup: string): Promise<string> {
     // A key from a file goes to other addresses only with the proof of its authority.
     variablesOf(t)({ TENURE_CLIENT_FILE: fileOf(`api_key = "${apiKeyOf(ours)}"\nurls = "${own.urls}"`) });
     const said = await runProgram(`${setup}
-    for (const urls of ["${own.urls}", "https://${foreign.urls}"])
-        console.log(await new tenure.Client({ urls }).push("q", "x").catch((error) => error.message));`);
+    for (process.env.TENURE_URLS of ["${own.urls}", "https://${foreign.urls}"])
+        console.log(await new tenure.Client().push("q", "x").catch((error) => error.message));`);
     assert.deepEqual(foreign.seen, []);
     return said;
 }

@@ -26,11 +26,14 @@ type Options = https.RequestOptions & Pick<Route, "authority"> & { isReserved?: 
 /** The connections that may carry no request yet, and the event after which they may. */
 const unready = new WeakMap<Duplex, "connect" | "checked">();
 
+function connecting(socket: Duplex): Duplex {
+    unready.set(socket, "connect");
+    return socket.once("connect", () => unready.delete(socket));
+}
+
 class PlainAgent extends http.Agent {
     override createConnection(options: Options): Duplex {
-        const socket = super.createConnection(options)!;
-        unready.set(socket, "connect");
-        return socket.once("connect", () => unready.delete(socket));
+        return connecting(super.createConnection(options)!);
     }
 }
 
@@ -45,6 +48,7 @@ class TlsAgent extends https.Agent {
             ...options,
             ...(authority && { rejectUnauthorized: false }),
         }) as TLSSocket;
+        if (!authority && !socket.encrypted) return connecting(socket); // the program has replaced the TLS of Node.js
         unready.set(socket, "checked");
         socket.cork(); // an HTTP mock that passes a request on writes it at once
         return socket.once("secureConnect", () => {

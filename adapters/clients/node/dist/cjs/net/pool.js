@@ -13,11 +13,13 @@ const IDLE_MS = 50_000;
 const NOT_OF_CLUSTER = "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
 /** The connections that may carry no request yet, and the event after which they may. */
 const unready = new WeakMap();
+function connecting(socket) {
+    unready.set(socket, "connect");
+    return socket.once("connect", () => unready.delete(socket));
+}
 class PlainAgent extends http.Agent {
     createConnection(options) {
-        const socket = super.createConnection(options);
-        unready.set(socket, "connect");
-        return socket.once("connect", () => unready.delete(socket));
+        return connecting(super.createConnection(options));
     }
 }
 class TlsAgent extends https.Agent {
@@ -30,6 +32,8 @@ class TlsAgent extends https.Agent {
             ...options,
             ...(authority && { rejectUnauthorized: false }),
         });
+        if (!authority && !socket.encrypted)
+            return connecting(socket); // the program has replaced the TLS of Node.js
         unready.set(socket, "checked");
         socket.cork(); // an HTTP mock that passes a request on writes it at once
         return socket.once("secureConnect", () => {

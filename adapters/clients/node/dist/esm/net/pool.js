@@ -5,11 +5,13 @@ import { CANNOT_CHECK, CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authorit
 const IDLE_MS = 50_000;
 const NOT_OF_CLUSTER = "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
 const unready = new WeakMap();
+function connecting(socket) {
+    unready.set(socket, "connect");
+    return socket.once("connect", () => unready.delete(socket));
+}
 class PlainAgent extends http.Agent {
     createConnection(options) {
-        const socket = super.createConnection(options);
-        unready.set(socket, "connect");
-        return socket.once("connect", () => unready.delete(socket));
+        return connecting(super.createConnection(options));
     }
 }
 class TlsAgent extends https.Agent {
@@ -22,6 +24,8 @@ class TlsAgent extends https.Agent {
             ...options,
             ...(authority && { rejectUnauthorized: false }),
         });
+        if (!authority && !socket.encrypted)
+            return connecting(socket);
         unready.set(socket, "checked");
         socket.cork();
         return socket.once("secureConnect", () => {
