@@ -194,11 +194,10 @@ test("a crowd does not take the connection of renewals", async (t) => {
 /** Pushes in a program that begins with `setup`: to a server of the key's cluster, and to a foreign one. */
 async function pushAfter(t: TestContext, setup: string): Promise<string> {
     const [own, foreign] = [await serve(t, leafOf(ours), ours), await serve(t, leafOf(theirs), theirs)];
-    // A key from a file goes to other addresses only with the proof of its authority.
-    variablesOf(t)({ TENURE_CLIENT_FILE: fileOf(`api_key = "${apiKeyOf(ours)}"\nurls = "${own.urls}"`) });
     const said = await runProgram(`${setup}
-    for (process.env.TENURE_URLS of ["${own.urls}", "https://${foreign.urls}"])
-        console.log(await new tenure.Client().push("q", "x").catch((error) => error.message));`);
+    const apiKey = "${apiKeyOf(ours)}";
+    for (const urls of ["${own.urls}", "${foreign.urls}"])
+        console.log(await new tenure.Client({ urls, apiKey }).push("q", "x").catch((error) => error.message));`);
     assert.deepEqual(foreign.seen, []);
     return said;
 }
