@@ -210,7 +210,7 @@ class AsyncClaim(BaseClaim[Granted]):
 
 async def _until_closed(runtime: Loop, claim: Steps[Result]) -> Result:
     try:
-        return await runtime.run(claim, runtime.closing)
+        return await runtime.run(claim, until_closed=True)
     except Cancelled:
         raise NotAcquired("cancelled", "the client was closed") from None
 
@@ -264,7 +264,7 @@ class AsyncClient(
             runtime = self._loops.current()
             closing = runtime.closing
             try:
-                view = await runtime.run(watch.next(runtime), closing)
+                view = await runtime.run(watch.next(runtime), until_closed=True)
             except Cancelled:
                 return
             yield view

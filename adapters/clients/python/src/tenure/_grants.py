@@ -94,7 +94,7 @@ def _claim(spec: ClaimSpec, runtime: Runtime, request: Request) -> Steps[Lease]:
         grant: GrantBody = (yield from ask(spec.servers, request, runtime)).body
         if spec.route.template.endswith(":take") and not grant.get("item"):
             raise LockLost("lost", "the attempt had ended when its answer arrived")
-        lease = _lease(spec, runtime, grant, sent)
+        lease = _lease(spec, runtime, grant, sent + request.queued)
         if spec.renew or request.waits_until or lease.left() <= 0:
             yield from lease.confirm(request.ends)
         return lease

@@ -54,7 +54,7 @@ class Cancelled(BaseException):
 
 
 class Signal(Protocol):
-    """Ends a `Join`."""
+    """Ends a `Join` or a `Sleep`."""
 
     def set(self) -> None:
         """Any thread may call it."""
@@ -83,6 +83,7 @@ class Send:
     failed_at: float = -math.inf
     """The time of the client's last failed attempt."""
     needs_new_connection: bool = False
+    on_connected: Callable[[], None] | None = None
 
     def may_reuse(self, answered: float) -> bool:
         """Whether a connection that brought its last answer at this time is likely to work."""
@@ -99,9 +100,10 @@ class Receive:
 
 @dataclass(slots=True)
 class Sleep:
-    """Pauses."""
+    """Pauses, at most until `signal` is set. Unlike a `Join`, it can be cancelled."""
 
     seconds: float
+    signal: Any = None
 
 
 @dataclass(slots=True)

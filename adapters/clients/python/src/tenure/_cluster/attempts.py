@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from .._errors import refusal
 from .._settings.addresses import Address
-from .._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps
+from .._steps import Exchange, Failed, Receive, Response, Send, Signal, Sleep, Spawner, Steps
 from .._time import now
 from .hosts import Server
 from .messages import FIRST_TIMEOUT, ME, TIMEOUT_MAX, Answer, Request, decode
@@ -18,6 +18,8 @@ from .trust import key_for, trust_for, with_trust
 
 # How often a renewal looks for the answer to its earlier attempt.
 _LATE_POLL = 0.02
+# How long a claim may wait at a server with a turn, while turns are scarce.
+_SCARCE_POLL = 0.05
 
 
 @dataclass(slots=True)
@@ -51,17 +53,45 @@ class Attempts:
         self._overdue: _Sent | None = None
         self._sent_key: str | None = None
         self._has_failed = self._has_left_early = False
+        self._turns = servers.turns(spawner, is_renewal=request.overlaps)
+        self._turn: Signal | None = None
+        # Whether the last answer was that the claim waits.
+        self._is_waiting = False
+        # The time in the queue for turns during which the servers answered other requests.
+        self._excused = 0.0
+
+    def take_turn(self) -> Steps[bool]:
+        """Waits for a turn, if the next attempt needs one. Returns false if the time ends first."""
+        if self._turn or self._is_waiting:
+            return True
+        request, began, excused = self._request, now(), self._excused
+        is_urgent = self._has_failed or bool(request.token) or request.is_harmless_if_late()
+        self._turn = turn = self._spawner.new_signal()
+        while not self._turns.take(turn, is_urgent):
+            self._patient_since = min(self._patient_since, began)
+            if self.left() <= 0:
+                return False
+            yield Sleep(min(self.left(), TIMEOUT_MAX), turn)
+            self._excused = excused + max(self._servers.served_at - began, 0)
+        if not is_urgent and not request.uncertain_attempts:  # no server has seen its key
+            request.queued = now() - began
+        return True
+
+    def _end_turn(self) -> None:
+        turn, self._turn = self._turn, None
+        if turn:
+            self._turns.end(turn)
 
     def left(self) -> float:
         """The time until the request fails."""
         request = self._request
-        since = min(self._patient_since, request.waits_until or math.inf)
+        since = min(self._patient_since, request.waits_until or math.inf) + self._excused
         end = request.deadline() if request.deadline else since + self._servers.patience
         return min(end, request.ends) - now()
 
     def may_begin(self) -> bool:
         """Whether there is time for another attempt."""
-        return self.left() > 0 and now() < self._request.last_attempt
+        return self.left() > 0 and now() < self._request.last_attempt + self._request.queued
 
     def timeout(self) -> float:
         """The timeout of the next attempt."""
@@ -87,18 +117,20 @@ class Attempts:
 
     def note_failure(self) -> None:
         """Takes note of a failed attempt."""
-        self._has_failed = True
+        self._end_turn()
+        self._has_failed, self._is_waiting = True, False
         if self._patient_since == math.inf:
             self._patient_since = now()
 
     def note_healthy_wait(self) -> None:
         """Counts the patience and the timeouts from their beginning again."""
-        self._has_failed = False
-        self._patient_since = math.inf
+        self._has_failed, self._is_waiting = False, True
+        self._patient_since, self._excused = math.inf, 0.0
         self._growth = 1
 
     def close(self) -> None:
         """Closes the attempt that is still open."""
+        self._end_turn()
         self._keep_open(None)
 
     def make(self, server: Server, index: str) -> Steps[Answer]:
@@ -248,7 +280,8 @@ class Attempts:
     def _send(self, server: Server, url: str, index: str, timeout: float, is_old: bool) -> Send:
         servers, request = self._servers, self._request
         target = request.target(servers.root, is_old)
-        body = request.body(is_old)
+        is_brief = not self._is_waiting and self._turns.are_scarce()
+        body = request.body(is_old, _SCARCE_POLL if is_brief else math.inf)
         self._sent_key = key = key_for(servers.settings, server.host)
         trust = trust_for(servers.settings, server.host, url, key)
         headers = {"Authorization": f"Bearer {key}"} if key else {}
@@ -267,6 +300,9 @@ class Attempts:
         if body:
             headers["Content-Type"] = "application/json"
         headers.update(request.headers)
-        return Send(
+        send = Send(
             url, server.ip, trust, request.method, target, headers, body, timeout, servers.failed_at
         )
+        if request.poll and (self._is_waiting or is_old or request.waits_until is None):
+            send.on_connected = self._end_turn
+        return send

@@ -57,6 +57,8 @@ class Request:
     """The program wrote it. It may concern another zone, or the group that the client names."""
     uncertain_attempts: int = 0
     """How many of its attempts may have had an effect."""
+    queued: float = 0
+    """How long it has waited for its first turn."""
 
     def is_harmless_if_late(self) -> bool:
         """Whether it is a release or a withdrawal, whose late copy finds nothing to end."""
@@ -69,14 +71,14 @@ class Request:
         query = [_parameter(name, value) for name, value in fields.items() if value is not None]
         return self.route.target("" if self.is_raw else root, query, is_for_old_server)
 
-    def body(self, is_for_old_server: bool) -> bytes | None:
+    def body(self, is_for_old_server: bool, poll_max: float) -> bytes | None:
         """The body of the next attempt."""
         fields = {name: value for name, value in self.fields.items() if value is not None}
         if self.waits_until is not None:
             # With 0 the claim would be a try, whose error has another code.
             fields["wait"] = millis(min(max(self.waits_until - now(), 0.001), WAIT_MAX))
             if not is_for_old_server:
-                fields["ask_again"] = millis(self.poll)
+                fields["ask_again"] = millis(min(self.poll, poll_max))
         return json.dumps(fields).encode() if fields and self.method != "GET" else None
 
 

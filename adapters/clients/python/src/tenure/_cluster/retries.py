@@ -58,10 +58,15 @@ class _Rounds:
 
     def run(self) -> Steps[Answer]:
         attempts = self._attempts
-        learned = attempts.learned_server()
+        may_use_learned = True
         waits_at: Server | None = None
-        # The index is read before the clock: one from after a long pause would let a copy pass.
-        while (index := attempts.index()) and attempts.may_begin():
+        while has_turn := (yield from attempts.take_turn()):
+            # The index is read before the clock: one from after a long pause would let a copy pass.
+            index = attempts.index()
+            if not attempts.may_begin():
+                break
+            if may_use_learned:
+                learned, may_use_learned = attempts.learned_server(), False
             server = (
                 waits_at or learned or next(iter(self._untried() or self._servers.configured()))
             )
@@ -93,8 +98,8 @@ class _Rounds:
                 break
             if not self._untried() and (late := (yield from self._end_round())):
                 return late
-            learned = attempts.learned_server()
-        raise self._unavailable()
+            may_use_learned = True
+        raise self._unavailable("not asked" if has_turn else "earlier requests still await answers")
 
     def _untried(self) -> list[Server]:
         return [server for server in self._servers.configured() if server not in self._round]
@@ -151,9 +156,9 @@ class _Rounds:
         self._pause = min(2 * self._pause, _PAUSE_MAX)
         return (yield from attempts.pause(max(min(seconds, attempts.left()), 0)))
 
-    def _unavailable(self) -> Unavailable:
+    def _unavailable(self, why_unasked: str) -> Unavailable:
         configured = [server for host in self._servers.hosts for server in host.servers]
         is_absent = self._kinds(configured) == {"refused"}
         what = _NO_SERVER if is_absent else "no server served the request"
-        why = (f"{each}: {self._failures.get(each, 'not asked')}" for each in configured)
+        why = (f"{each}: {self._failures.get(each, why_unasked)}" for each in configured)
         return Unavailable("unavailable", f"{what}: {'; '.join(why)}")

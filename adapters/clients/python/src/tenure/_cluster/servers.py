@@ -1,6 +1,7 @@
 """What a client knows of its servers."""
 
 import math
+import weakref
 from collections.abc import Callable
 
 from .._names import segment
@@ -10,6 +11,7 @@ from .._time import now
 from .hints import members_in, owner_in
 from .hosts import Host, Server
 from .learned import LearnedGroup
+from .turns import RENEWALS_MAX, REQUESTS_MAX, Turns
 
 _NO_CLUSTER = (
     "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may "
@@ -45,6 +47,15 @@ class Servers:
         self.raw_index = "0"
         # How long the last answered attempt took, waits apart.
         self.round_trip = 0.0
+        # When a server last told the outcome of a request.
+        self.served_at = -math.inf
+        self._turns = weakref.WeakKeyDictionary[Spawner, dict[bool, Turns]]()
+
+    def turns(self, spawner: Spawner, is_renewal: bool) -> Turns:
+        """Each runtime has its own, since a forked child or a later loop could not end others."""
+        if spawner not in self._turns:
+            self._turns.setdefault(spawner, {False: Turns(REQUESTS_MAX), True: Turns(RENEWALS_MAX)})
+        return self._turns[spawner][is_renewal]
 
     def configured(self) -> list[Server]:
         """The servers from the settings: the preferred one first, and the last to fail last."""
@@ -72,6 +83,7 @@ class Servers:
 
     def note_served(self, server: Server) -> None:
         """Takes note of the server that told the outcome of a request."""
+        self.served_at = now()
         if not self.is_owner(server):
             self._preferred = server
         for group in filter(None, (self.owner, self.members)):

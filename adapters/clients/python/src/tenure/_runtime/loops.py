@@ -17,6 +17,7 @@ from .._steps import (
     Receive,
     Result,
     Send,
+    Sleep,
     Step,
     Steps,
     log,
@@ -65,16 +66,17 @@ class Loop:
         self._next_tick: asyncio.Handle | None = None
         # Each job, and whether it is a cleanup.
         self._jobs: dict[asyncio.Task[None], bool] = {}
-        # The end of each operation that `closing` interrupts.
-        self._waits: set[asyncio.Future[None]] = set()
+        # The end of each operation that `closing` interrupts, and its own copy of that future:
+        # each wait for a shared one would search the callbacks of all others.
+        self._waits: dict[asyncio.Future[None], asyncio.Future[None]] = {}
         self._withdrawals: dict[Servers, Withdrawals] = {}
 
-    async def run(
-        self, steps: Steps[Result], closing: asyncio.Future[None] | None = None
-    ) -> Result:
-        """Performs the steps of an operation. When `closing` is done, it gets `Cancelled`."""
-        if ended := closing and self.loop.create_future():
-            self._waits.add(ended)
+    async def run(self, steps: Steps[Result], *, until_closed: bool = False) -> Result:
+        """Performs the steps of an operation. With `until_closed`, `close` cancels it."""
+        ended = closing = None
+        if until_closed:
+            ended, closing = self.loop.create_future(), self.loop.create_future()
+            self._waits[ended] = closing
         try:
             step = next(steps)
             while True:
@@ -92,7 +94,7 @@ class Loop:
         finally:
             steps.close()
             if ended and not self.loop.is_closed():
-                self._waits.remove(ended)
+                del self._waits[ended]
                 ended.set_result(None)
 
     async def _perform(self, step: Step, closing: asyncio.Future[None] | None) -> object:
@@ -101,7 +103,8 @@ class Loop:
             return None
         if not isinstance(step, Send):
             task = step.exchange.task if isinstance(step, Receive) else None
-            await _first_of([each for each in (task, closing) if each], step.seconds)
+            woken = step.signal.future if isinstance(step, Sleep) and step.signal else None
+            await _first_of([each for each in (task, woken, closing) if each], step.seconds)
         if closing and closing.done():
             raise Cancelled
         if isinstance(step, Send):
@@ -183,6 +186,8 @@ class Loop:
         """
         self.closing.set_result(None)
         self.closing = self.loop.create_future()
+        for closing in self._waits.values():
+            closing.cancel()
         if self._waits:
             await asyncio.wait(self._waits, timeout=CLOSE_WAIT)
         if names := self._timer.renewed():

@@ -132,7 +132,7 @@ class Threads:
                 return cancellation.during(exchange.receive, step.seconds, exchange.interrupt)
             return exchange.receive(step.seconds)
         if isinstance(step, Sleep):
-            flag = Flag()
+            flag = step.signal or Flag()
             return (cancellation or Cancellation()).during(flag.wait, step.seconds, flag.set)
         return step.signal.wait(step.seconds)
 

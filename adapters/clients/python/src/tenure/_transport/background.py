@@ -2,6 +2,7 @@
 
 import copy
 import os
+import socket
 import sys
 import threading
 from collections.abc import Callable
@@ -19,6 +20,13 @@ def start_thread(work: Callable[[], object], name: str) -> bool:
     except RuntimeError:
         return False
     return True
+
+
+def can_wait_for_others() -> bool:
+    """False at the exit, which stops other threads, and if a lock would block all greenlets."""
+    has_greenlets = socket.socket.__module__.startswith(("gevent", "eventlet"))
+    blocks_all = has_greenlets and type(threading.Lock()).__module__ == "_thread"
+    return not blocks_all and not sys.is_finalizing()
 
 
 class Background:

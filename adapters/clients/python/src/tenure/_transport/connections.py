@@ -244,6 +244,8 @@ class Pool:
         writer.endheaders(send.body)
         idle = self._idle(send)
         connection = _reusable(idle, send) or _Connection(send)
+        if send.on_connected:
+            send.on_connected()
         try:
             connection.send(writer.written, send.timeout)
         except OSError as error:

@@ -3,6 +3,7 @@
 import asyncio
 import math
 from collections import deque
+from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
 
@@ -14,6 +15,9 @@ from .._steps import IDLE_MAX, Failed, Response, Send, broken, is_untrusted, not
 from .._time import now
 from .sockets import new_socket
 from .tls import tls_context
+
+# The request of the running task.
+_sending: ContextVar[Send] = ContextVar("tenure_sending")
 
 
 class Exchange:
@@ -82,17 +86,26 @@ class Sessions:
         return None
 
 
+class _Connector(aiohttp.TCPConnector):
+    async def connect(self, *args: Any, **named: Any) -> aiohttp.connector.Connection:
+        connection = await super().connect(*args, **named)
+        if on_connected := _sending.get().on_connected:
+            on_connected()
+        return connection
+
+
 def _session() -> aiohttp.ClientSession:
     options: dict[str, Any] = {"keepalive_timeout": IDLE_MAX}
     if hasattr(aiohttp, "SocketFactoryType"):  # aiohttp 3.12 and later
         options["socket_factory"] = new_socket
-    connector = aiohttp.TCPConnector(**options)
+    connector = _Connector(**options)
     timeout, jar = aiohttp.ClientTimeout(total=None), aiohttp.DummyCookieJar()
     return aiohttp.ClientSession(connector=connector, timeout=timeout, cookie_jar=jar)
 
 
 async def _request(session: aiohttp.ClientSession, send: Send) -> Response | Exception:
     """Returns a failure, since no one may be left to take an exception."""
+    _sending.set(send)
     url, trust = split(send.url), send.trust
     place = f"{'https' if url.is_tls else 'http'}://{bracketed(send.ip)}:{url.port}{url.path}"
     try:
