@@ -42,6 +42,10 @@ class AsyncLock(Held):
             self._lease.unlisten(over.set)
         return self._lease.loss() is not None
 
+    async def renew(self, ttl: Duration | None = None, *, timeout: Duration | None = None) -> None:
+        """Restarts the lease, or raises `LockLost`. A `ttl` also applies to later renewals."""
+        await self._run(self._renew(ttl, timeout))
+
     async def release(self, *, timeout: Duration | None = None) -> None:
         """Releases the lock. An item goes back to its queue, and counts no attempt."""
         await self._run(self._end("release", timeout))

@@ -7,7 +7,7 @@ from ._endings import Ending, Verb
 from ._errors import LockLost, TenureError
 from ._lease import Lease
 from ._steps import Steps
-from ._time import Duration, end_of
+from ._time import Duration, end_of, seconds
 
 
 class Held:
@@ -69,6 +69,12 @@ class Held:
             raise TenureError("entered", f"the lock {self.name} is entered more than once")
         self._ending.detach()
         return self.token
+
+    def _renew(self, ttl: Duration | None, timeout: Duration | None) -> Steps[None]:
+        lasts = None if ttl is None else seconds("ttl", ttl)
+        self.check()
+        yield from self._lease.renew_by_hand(lasts, end_of(timeout))
+        self.check()
 
     def _is_open(self) -> bool:
         """Whether a release has something to do."""

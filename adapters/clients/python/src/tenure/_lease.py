@@ -19,14 +19,21 @@ from ._cluster.withdrawals import Withdrawals
 from ._errors import LockLost, TenureError, Unavailable
 from ._names import lock_name
 from ._schema import GrantBody, RenewedBody
-from ._steps import Spawner, Steps, log
-from ._time import now
+from ._steps import Sleep, Spawner, Steps, log
+from ._time import millis, now
 
 # The clocks of client and cluster may each be off by 500 parts per million.
 _TRUSTED = 0.999
 _TIME_TO_STOP_MAX = 4.0
 _CONFIRMATIONS_MAX = 3
+_TTL_MIN = 0.5
+# How often a renewal looks whether the one before it has ended.
+_RENEWAL_POLL = 0.02
 _EXPIRED = "it was not renewed"
+
+
+def _reliable(lasts: float, ttl: float) -> float:
+    return lasts * _TRUSTED - min(ttl / 4, _TIME_TO_STOP_MAX)
 
 
 class Runtime(Spawner, Protocol):
@@ -67,6 +74,9 @@ class Lease:
         self._owner: weakref.ref[object] | None = None
         self._is_started = self._has_notified = self._is_renewing = self._is_to_expire = False
         self._listeners: list[Callable[[], object]] = []
+        # The renewal that is under way, and the number of the last one that was answered.
+        self._renewer: dict[None, object] = {}
+        self._renewal = 0
 
     def route(self, verb: str = "") -> Route:
         """The route of the lock, as its grant names it."""
@@ -74,7 +84,7 @@ class Lease:
 
     def _deadline(self, sent: float, *limits_ms: int | None) -> float:
         lasts = min([self._ttl, *(ms / 1000 for ms in limits_ms if ms is not None)])
-        return sent + lasts * _TRUSTED - min(self._ttl / 4, _TIME_TO_STOP_MAX)
+        return sent + _reliable(lasts, self._ttl)
 
     def left(self) -> float:
         """The time until the loss, unless a renewal is answered before."""
@@ -158,7 +168,8 @@ class Lease:
             self._owner = None
             self._warn_in_background(
                 f"the lock {self.grant['lock']} is no longer renewed, because the program has no "
-                "reference to it: use `with`, or keep the result of acquire()"
+                "reference to it: write `lock = client.lock(...).acquire(...)` and keep `lock` "
+                "until the work ends, or write `with client.lock(...):`"
             )
         self._is_renewing = self._owner is not None
         self.alarm = self._until
@@ -175,7 +186,9 @@ class Lease:
 
     def renew(self) -> Steps[None]:
         """Repeats a renewal until it is answered, or the lease is lost or ended."""
+        job = object()
         try:
+            yield from self._begin_renewal(job, math.inf)
             self.extend((yield from self._ask_renewal(self._renewal_deadline, math.inf)))
         except Unavailable as error:
             if not self.is_ended and not self.is_inherited():
@@ -184,15 +197,53 @@ class Lease:
             self.lose(error.detail if isinstance(error, TenureError) else repr(error))
         finally:
             self._is_renewing = False
-            self._set_alarm()
+            self._end_renewal(job)
+
+    def renew_by_hand(self, ttl: float | None, ends: float) -> Steps[None]:
+        """Renews at the holder's call. The servers keep `ttl` for later renewals."""
+        if ttl is not None and ttl < _TTL_MIN:  # the lock would be lost before a server refuses it
+            raise ValueError(f"ttl must be at least {millis(_TTL_MIN)}")
+        job, ends = object(), min(ends, now() + self.servers.patience)
+        try:
+            yield from self._begin_renewal(job, ends)
+            if ttl is not None and self._ttl < math.inf:
+                # A shorter ttl may take effect although its answer never arrives.
+                ttl = max(ttl, self.at_least)
+                self._ttl = min(self._ttl, ttl)
+                self._until = min(self._until, now() + _reliable(ttl, ttl))
+                self._set_alarm()
+            self.extend((yield from self._ask_renewal(self._renewal_deadline, ends, ttl)))
+        except LockLost as error:
+            self.lose(error.detail)
+        except Unavailable:
+            if not self.loss() and not self.is_ended:
+                raise
+        finally:
+            self._end_renewal(job)
+
+    def _begin_renewal(self, job: object, ends: float) -> Steps[None]:
+        """Renewals never overlap, or an older answer could undo a shorter ttl."""
+        while self._renewer.setdefault(None, job) is not job:
+            if now() >= min(ends, self._renewal_deadline()):
+                raise Unavailable("unavailable", "no server has answered the previous renewal")
+            yield Sleep(_RENEWAL_POLL)
+
+    def _end_renewal(self, job: object) -> None:
+        self._set_alarm()
+        if self._renewer.get(None) is job:
+            self._renewer.clear()
 
     def _renewal_deadline(self) -> float:
         return -math.inf if self.is_ended or self.loss() else self._until
 
-    def _ask_renewal(self, deadline: Callable[[], float] | None, ends: float) -> Steps[Answer]:
+    def _ask_renewal(
+        self, deadline: Callable[[], float] | None, ends: float, ttl: float | None = None
+    ) -> Steps[Answer]:
         timeout, token = min(self._ttl / 6, FIRST_TIMEOUT), self.grant["token"]
         request = Request("PATCH", self.route(), token=token, timeout=timeout, deadline=deadline)
         request.overlaps, request.ends = True, ends
+        if ttl is not None:
+            request.fields = {"ttl": millis(ttl), "follows": self._renewal}
         return ask(self.servers, request, self.runtime)
 
     def extend(self, answer: Answer) -> None:
@@ -201,7 +252,7 @@ class Lease:
         if self._is_started and self.loss():
             return
         renewed: RenewedBody = answer.body
-        revoked_ms = renewed.get("revoked_ms")
+        revoked_ms, self._renewal = renewed.get("revoked_ms"), renewed.get("renewal") or 0
         # A revocation caps the answer's ttl, and the margin must not shrink with that.
         if revoked_ms is None or self._ttl == math.inf:
             self._ttl = renewed["ttl_ms"] / 1000

@@ -52,6 +52,10 @@ class Lock(Held):
         else:
             lease.listen(on_end)
 
+    def renew(self, ttl: Duration | None = None, *, timeout: Duration | None = None) -> None:
+        """Restarts the lease, or raises `LockLost`. A `ttl` also applies to later renewals."""
+        current().run(self._renew(ttl, timeout))
+
     def release(self, *, timeout: Duration | None = None) -> None:
         """Releases the lock. An item goes back to its queue, and counts no attempt."""
         current().finish(self._end("release", timeout))
