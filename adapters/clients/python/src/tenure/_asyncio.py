@@ -5,6 +5,7 @@ import contextlib
 import functools
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
+from concurrent.futures import Future
 from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
 
 from . import _requests
@@ -46,9 +47,54 @@ class AsyncLock(Held):
         """Restarts the lease, or raises `LockLost`. A `ttl` also applies to later renewals."""
         await self._run(self._renew(ttl, timeout))
 
+    async def to_thread(
+        self, func: Callable[Arguments, Result], /, *args: Arguments.args, **named: Arguments.kwargs
+    ) -> Result:
+        """Like `asyncio.to_thread`, but a release waits for the thread, even if it is cancelled.
+
+        A loss cannot stop the thread, so `func` should call `check()` between its steps.
+        """
+        ended = Future[None]()
+
+        def work() -> Result:
+            if not ended.set_running_or_notify_cancel():
+                raise asyncio.CancelledError
+            try:
+                self.check()
+                return func(*args, **named)
+            finally:
+                ended.set_result(None)
+
+        self._threads.add(ended)
+        ended.add_done_callback(self._threads.discard)
+        try:
+            return await asyncio.to_thread(work)
+        finally:
+            ended.cancel()  # unless the thread has begun
+
     async def release(self, *, timeout: Duration | None = None) -> None:
         """Releases the lock. An item goes back to its queue, and counts no attempt."""
-        await self._run(self._end("release", timeout))
+        await self._finish(self._end("release", timeout))
+
+    @functools.cached_property
+    def _threads(self) -> set[Future[None]]:
+        return set()
+
+    async def _finish(self, ending: Steps[None]) -> None:
+        """Ends the lock after its threads. A cancellation meanwhile takes effect afterwards."""
+        cancellation = None
+        while threads := self._threads.copy():
+            ended = asyncio.wrap_future(threads.pop())
+            while not ended.done():
+                try:
+                    await asyncio.wait([ended])
+                except asyncio.CancelledError as error:
+                    cancellation = error
+        try:
+            await self._run(ending)
+        finally:
+            if cancellation:
+                raise cancellation
 
     async def _run(self, steps: Steps[None]) -> None:
         runtime = self._lease.runtime
@@ -64,13 +110,13 @@ class AsyncItem(AsyncLock, HeldItem):
 
     async def done(self, *, timeout: Duration | None = None) -> None:
         """Removes the item. Raises `LockLost` if a worker will get it again."""
-        await self._run(self._end("done", timeout))
+        await self._finish(self._end("done", timeout))
 
     async def fail(
         self, reason: str | Exception | None = None, *, timeout: Duration | None = None
     ) -> None:
         """Reports a failed attempt. The item keeps the first 255 bytes of `reason`."""
-        await self._run(self._end("fail", timeout, reason))
+        await self._finish(self._end("fail", timeout, reason))
 
 
 class AsyncLeadership(AsyncLock):
@@ -192,10 +238,10 @@ class AsyncClaim(BaseClaim[Granted]):
         # A cancellation from elsewhere stays a cancellation.
         if block.close and block.close() and isinstance(error, asyncio.CancelledError):
             try:
-                await block.lock._run(block.lock._leave(None, self._spec.timeout))
+                await block.lock._finish(block.lock._leave(None, self._spec.timeout))
             except LockLost as loss:
                 raise loss from error
-        await block.lock._run(block.lock._leave(error, self._spec.timeout))
+        await block.lock._finish(block.lock._leave(error, self._spec.timeout))
 
     def __call__(
         self, function: Callable[Arguments, Awaitable[Result]]
