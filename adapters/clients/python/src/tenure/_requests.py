@@ -1,10 +1,11 @@
 """The operations of both clients that hold no lock."""
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from inspect import signature
 from typing import Any, Generic, Literal, TypeVar
-from urllib.parse import quote
+from urllib.parse import parse_qsl, quote
 
 from ._cluster.messages import WAIT_MAX, Answer, Request, change, content
 from ._cluster.retries import ask
@@ -12,10 +13,11 @@ from ._cluster.routes import Route, lock_route
 from ._cluster.servers import Servers
 from ._names import Name, Pairs, lock_name, pairs
 from ._schema import LockBody, PushedBody, VerifiedBody
-from ._steps import Spawner, Steps
+from ._steps import Spawner, Steps, log_once
 from ._time import Duration, end_of, millis, seconds, timeout_seconds
 
 _POLL = 5.0
+_IN_ZONE = re.compile(r"(/v1/)?(claims|events|history|limits|locks|queues|sessions|tickets)\b")
 View = TypeVar("View")
 Method = TypeVar("Method", bound=Callable[..., object])
 
@@ -167,23 +169,31 @@ def request(
 ) -> Steps[dict[str, Any]]:
     """Sends any request of the HTTP API that has a JSON answer, with the usual retries.
 
-    `path` begins with `/v1`, and does not get the client's zone. `token` is a lock token.
+    A `path` without a leading `/` is within the client's zone, such as `locks?prefix=deploy/`.
+    Any other is complete, such as `/v1/me`. `token` is a lock token.
     """
-    if not path.startswith("/") or "?" in path:
-        raise ValueError(f"{path!r} must begin with /, and its parameters belong in `fields`")
+    path, _, query = path.partition("?")
+    is_complete, in_zone = path.startswith("/"), _IN_ZONE.match(path)
+    if not is_complete and not in_zone:
+        raise ValueError(f"{path!r} must be a route of a zone, such as `locks`, or begin with /")
+    if is_complete and in_zone and servers.root not in ("/v1", "/v1/zones/default"):
+        log_once(
+            f"a request for {in_zone[0]} goes to the zone default: for this client's zone "
+            f"{servers.settings.zone}, leave out `/v1/`"
+        )
     method, fields = method.upper(), fields or {}
-    route = Route(quote(path, safe="/%:"))
+    route = Route(quote(path if is_complete else f"/{path}", safe="/%:"))
     raw = Request(method, route, fields, token, ends=end_of(timeout))
     if method != "GET":
         raw = change(method, route, fields, raw.ends, token)
-    if fields.get("seq") is not None:  # in a session, that number takes the place of the key
+    raw.query, given = quote(query, safe="/%:&=+"), {**dict(parse_qsl(query)), **fields}
+    if given.get("seq") is not None:  # in a session, that number takes the place of the key
         raw.key = None
-    raw.headers, raw.is_raw = headers or {}, True
-    wait, wait_ms = fields.get("wait"), fields.get("wait_ms")
-    if isinstance(wait, int | float):  # the servers read a bare number as milliseconds
-        wait_ms = wait
-    if isinstance(wait_ms, int | float):
-        raw.poll = wait_ms / 1000
+    raw.headers, raw.is_raw = headers or {}, is_complete
+    raw.is_async = given.get("async") not in (None, False, "false")
+    wait = given.get("wait") or given.get("wait_ms")
+    if isinstance(wait, int | float) or (isinstance(wait, str) and wait.isdecimal()):
+        raw.poll = float(wait) / 1000  # the servers read a bare number as milliseconds
     elif isinstance(wait, str):
         raw.poll = min(timeout_seconds("wait", wait), WAIT_MAX)
     body: dict[str, Any] = (yield from ask(servers, raw, spawner)).body

@@ -54,7 +54,9 @@ class Request:
     overlaps: bool = False
     """For a renewal: an attempt that has timed out stays open beside the next."""
     is_raw: bool = False
-    """The program wrote it. It may concern another zone, or the group that the client names."""
+    """Its path is complete. It may concern another zone, or the group that the client names."""
+    query: str = field(default="", repr=False)
+    is_async: bool = False
     uncertain_attempts: int = 0
     """How many of its attempts may have had an effect."""
     queued: float = 0
@@ -69,6 +71,7 @@ class Request:
         """The path and the query of an attempt. `root` is the path of the client's zone."""
         fields = self.fields if self.method == "GET" else {}
         query = [_parameter(name, value) for name, value in fields.items() if value is not None]
+        query += [self.query] if self.query else []
         return self.route.target("" if self.is_raw else root, query, is_for_old_server)
 
     def body(self, is_for_old_server: bool, poll_max: float) -> bytes | None:
@@ -120,7 +123,7 @@ def decode(request: Request, response: Response, is_from_old_server: bool) -> An
         raise Failed(why, "rejected" if is_rejected else "other", is_unapplied=is_rejected)
     is_unapplied = body.get("outcome") == "not_applied"
     is_to_ask_again = request.waits_until is not None and not is_from_old_server
-    if status == 202 and not is_to_ask_again and not request.fields.get("async"):
+    if status == 202 and not is_to_ask_again and not request.is_async:
         raise Failed("no majority has decided")
     is_too_new = body.get("code") == "unknown-field" and body.get("field") in ("name", "ask_again")
     if is_too_new and not request.is_raw and not is_from_old_server:
