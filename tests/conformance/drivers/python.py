@@ -8,7 +8,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable
-from concurrent.futures import Future, InvalidStateError
+from concurrent.futures import Future, InvalidStateError, ThreadPoolExecutor
 from typing import Any
 
 import tenure
@@ -84,9 +84,33 @@ def claim(ask: Json) -> Any:
     return client.lock(name, ttl=ttl, wait=ask["wait_ms"] / 1000, **named)
 
 
+def claim_in_burst(ask: Json, number: int) -> Any:
+    return claim(ask | {"name": f"{ask['prefix']}{number}"} if "prefix" in ask else ask)
+
+
+def burst_of_threads(ask: Json) -> int:
+    together = threading.Barrier(ask["tasks"])
+
+    def work(number: int) -> None:
+        together.wait()
+        claim_in_burst(ask, number).acquire().release()
+
+    with ThreadPoolExecutor(ask["tasks"]) as pool:
+        return len(list(pool.map(work, range(ask["tasks"]))))
+
+
+async def burst_of_tasks(ask: Json) -> int:
+    async def work(number: int) -> None:
+        lock = await claim_in_burst(ask, number).acquire()
+        await lock.release()
+
+    return len(await asyncio.gather(*map(work, range(ask["tasks"]))))
+
+
 def call(ask: Json) -> Any:
     """Makes a request that is neither a claim nor its end. With asyncio it returns a coroutine."""
     client = clients[ask["client"]]
+    ttl = ask["ttl_ms"] / 1000 if "ttl_ms" in ask else None
     match ask["op"]:
         case "push":
             return client.push(ask["queue"], ask["data"], channel=ask.get("channel"))
@@ -103,11 +127,16 @@ def call(ask: Json) -> Any:
         case "verify_owned":
             return owned[ask["handle"]].verify()
         case "renew_owned":
-            return owned[ask["handle"]].renew(ask["ttl_ms"] / 1000 if "ttl_ms" in ask else None)
+            return owned[ask["handle"]].renew(ttl)
         case "release_owned":
             return owned[ask["handle"]].release()
         case "close":
             return client.close() if isinstance(client, tenure.AsyncClient) else None
+        case "renew":
+            return works[ask["handle"]].lock.renew(ttl)
+        case "burst":
+            is_async = isinstance(client, tenure.AsyncClient)
+            return burst_of_tasks(ask) if is_async else burst_of_threads(ask)
         case "proclaim":
             return works[ask["handle"]].lock.proclaim(ask["value"])
     raise ValueError(ask["op"])
@@ -117,6 +146,8 @@ def result(ask: Json, value: Any) -> Json:
     match ask["op"]:
         case "push":
             return {"item": value}
+        case "burst":
+            return {"finished": value}
         case "verify" | "verify_owned":
             return {"held": value}
         case "find_owned":

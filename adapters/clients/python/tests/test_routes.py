@@ -1,5 +1,7 @@
 """Names in the query, and the form of requests for older servers."""
 
+from unittest import mock
+
 import tenure
 from tenure import _requests
 from tenure._endings import Ending
@@ -10,6 +12,41 @@ from test_core import Core, Outcome, answer
 class WithTargets(Core):
     def targets(self) -> list[str]:
         return [attempt.send.target for attempt in self.attempts]
+
+
+class OtherRequests(WithTargets):
+    def request(self, path: str, zone: str = "z", method: str = "POST", **fields: object) -> None:
+        servers = tenure.Client("http://a", zone=zone)._servers
+        self.perform(_requests.request(servers, self, method, path, fields))
+
+    def test_a_relative_path_is_in_the_zone_and_may_have_a_query(self) -> None:
+        self.request("locks/-:write?name=a%2Fb c\r\n#")
+        self.request("locks?prefix=a/", method="GET", stale=True)
+        expected = ["locks/-:write?name=a%2Fb%20c%0D%0A%23", "locks?stale=true&prefix=a/"]
+        self.assertEqual(self.targets(), [f"/v1/zones/z/{each}" for each in expected])
+        for path in ("", "v1/locks", "me", "../default/locks", "http://a/v1/locks"):
+            self.assertRaisesRegex(ValueError, "route of a zone", self.request, path)
+
+    def test_a_path_that_misses_the_zone_causes_one_warning(self) -> None:
+        self.enterContext(mock.patch("tenure._steps._logged", set()))
+        with self.assertNoLogs("tenure"):
+            for path in ("locks:write", "/v1/me", "/v1/zones/default/locks:write"):
+                self.request(path)
+            self.request("/v1/locks:write", zone="default")
+        with self.assertLogs("tenure") as logs:
+            self.request("/v1/locks:write")
+            self.request("/v1/locks/a")
+        (warning,) = logs.output
+        self.assertIn("zone z, leave out `/v1/`", warning)
+
+    def test_the_query_counts_like_the_fields(self) -> None:
+        self.script(answer(202))
+        self.request("locks/a?async=true&seq=1")
+        self.assertEqual(self.headers("Idempotency-Key"), [None])
+        for wait in ("wait=10s", "wait=10000", "wait_ms=10000"):
+            self.script(None, answer())
+            self.request(f"locks/a?{wait}")
+            self.assertAlmostEqual(self.attempts[1].at - self.attempts[0].at, 12, 0)
 
 
 class Names(WithTargets):

@@ -74,7 +74,7 @@ class Attempts:
             yield Sleep(min(self.left(), TIMEOUT_MAX), turn)
             self._excused = excused + max(self._servers.served_at - began, 0)
         if not is_urgent and not request.uncertain_attempts:  # no server has seen its key
-            request.queued = now() - began
+            request.queued += now() - began
         return True
 
     def _end_turn(self) -> None:
