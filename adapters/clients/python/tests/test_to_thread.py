@@ -60,7 +60,7 @@ class ToThread(unittest.IsolatedAsyncioTestCase):
         force(self.lock)
         with self.assertLogs("tenure"), contextlib.suppress(tenure.LockLost):
             await self.lock.renew()
-        self.assertFalse(await self.is_locked() or await self.is_locked() or task.done())
+        self.assertFalse(await self.is_locked() or self.lock._lease.is_ended or task.done())
         self.may_end.set()
         with self.assertRaises(tenure.LockLost):
             await task
