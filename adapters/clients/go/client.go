@@ -163,14 +163,15 @@ func (c *Client) Close() error {
 
 // Request sends any request of the HTTP API, with the client's API key and
 // retries. The path is escaped already, and may have a query, as in
-// "/v1/locks?prefix=deploy/". The client's zone is not added to it.
+// "locks?prefix=deploy/", which is in the client's zone. A path with a leading
+// slash, such as "/v1/cluster", is sent as it is.
 //
 // Unless they are nil, body is sent as JSON, and the answer is decoded into
 // result. Request renews nothing, and suits neither requests that wait nor
 // answers that are not JSON. Pass a lock's token as the field "token".
 func (c *Client) Request(ctx context.Context, method, path string, body, result any) error {
-	if !strings.HasPrefix(path, "/") || strings.ContainsAny(path, " #") {
-		return fmt.Errorf("tenure: the path %q must begin with a slash and be escaped, like /v1/locks?prefix=a%%20b", path)
+	if err := c.transport.CheckRawPath(ctx, path); err != nil {
+		return err
 	}
 	return c.call(ctx, &transport.Request{Method: strings.ToUpper(method), Path: path, Body: body, IsRaw: true}, result)
 }

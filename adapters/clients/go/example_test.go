@@ -71,7 +71,7 @@ func ExampleClient_LockAny() {
 func ExampleClient_LockFromPool() {
 	for _, name := range []string{"phone/1", "phone/2"} {
 		labels := map[string]any{"set": "kind=android"}
-		if err := c.Request(ctx, "POST", "/v1/locks/"+name+":label", labels, nil); err != nil {
+		if err := c.Request(ctx, "POST", "locks/"+name+":label", labels, nil); err != nil {
 			log.Fatal(err)
 		}
 	}

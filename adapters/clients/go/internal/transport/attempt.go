@@ -38,8 +38,8 @@ func (c *call) attempt(ctx context.Context, s *server, index uint64) (*Answer, e
 // send sends the request once. Of the exchange, only the path and the form are given.
 func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*Answer, error) {
 	root := c.t.zone.root()
-	if !c.r.IsRaw {
-		e.path = root + e.path
+	if !c.r.isAbsolute() {
+		e.path = root + "/" + strings.TrimPrefix(e.path, "/")
 	}
 	err := c.complete(ctx, &e, index)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 	if err != nil {
 		return nil, err
 	}
-	if !c.r.IsRaw {
+	if !c.r.isAbsolute() {
 		c.t.followOwner(s, res)
 	}
 	a, err := c.read(ctx, s, res, sent)
@@ -81,7 +81,7 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 	if isUnauthenticated(err) && res.key != c.t.apiKey() { // its file was replaced, as during a long wait
 		return nil, errRepeat
 	}
-	if !c.r.IsRaw && root != defaultRoot && c.leaveMissingZone(ctx, err) {
+	if !c.r.isAbsolute() && root != defaultRoot && c.leaveMissingZone(ctx, err) {
 		return nil, errRepeat
 	}
 	if s.isLearned() && isUnauthenticated(err) { // not final: a configured server may need no API key

@@ -174,7 +174,7 @@ func (c *call) nextConfigured(ctx context.Context) *server {
 }
 
 func (c *call) learnedServer() *server {
-	if c.r.IsRaw {
+	if c.r.isAbsolute() {
 		return c.t.members.server()
 	}
 	return cmp.Or(c.t.owner.server(), c.t.members.server())
@@ -202,7 +202,7 @@ func (c *call) noteFailure(ctx context.Context, s *server, a *Answer, err error)
 }
 
 func (c *call) index() *atomic.Uint64 {
-	if c.r.IsRaw {
+	if c.r.isAbsolute() {
 		return &c.t.rawIndex
 	}
 	return &c.t.index

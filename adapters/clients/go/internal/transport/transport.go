@@ -56,7 +56,7 @@ type Transport struct {
 
 	preferred atomic.Pointer[server] // the configured one that answered last, or the next if that has failed since
 	index     atomic.Uint64          // the Lock-Index of the last answer
-	rawIndex  atomic.Uint64          // the same for raw requests, which may concern a group with another log
+	rawIndex  atomic.Uint64          // the same for absolute paths, which may concern a group with another log
 	latency   atomic.Int64           // how long the last answered attempt took
 	hasServed atomic.Bool            // a server has told the outcome of a request
 
@@ -72,7 +72,7 @@ type Transport struct {
 // A Request is what all its attempts have in common.
 type Request struct {
 	Method        string
-	Path          string // within the zone, unless it is raw. Names are in the query: /locks/-?name=a
+	Path          string // within the zone, unless it is absolute. Names are in the query: /locks/-?name=a
 	Body          any
 	Claim         map[string]any // the body of a claim or an adoption, without a wait
 	WaitsUntil    time.Duration  // when the wait of a claim ends, or 0 if it tries once
@@ -83,7 +83,7 @@ type Request struct {
 	Timeout       time.Duration // the first timeout, if it is shorter than usual
 	Poll          time.Duration // how long a server may hold a long poll
 	IsRenewal     bool
-	IsRaw         bool // the program wrote it, so it may concern another zone, and 202 is an answer
+	IsRaw         bool // the program wrote it, so it has no older form, and 202 is an answer
 	OutlivesClose bool // it goes on after the client is closed
 
 	isWithdrawal bool

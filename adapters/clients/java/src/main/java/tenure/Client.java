@@ -1,6 +1,5 @@
 package tenure;
 
-import java.net.URI;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -211,7 +210,8 @@ public final class Client implements AutoCloseable {
      * Sends any request of the HTTP API, with the client's API key and retries. It renews nothing, and suits neither
      * requests that wait nor answers that are not JSON.
      *
-     * @param path escaped, and with the zone, such as {@code /v1/locks?prefix=deploy/}
+     * @param path escaped, such as {@code locks?prefix=deploy/}, which is in the client's zone; with a leading slash,
+     *     as in {@code /v1/cluster}, it is sent as it is
      * @param fields the body, or none; a lock's token goes into the field {@code token}
      * @return the answer, whose values are maps, lists, strings, booleans, longs, doubles or null
      */
@@ -221,9 +221,7 @@ public final class Client implements AutoCloseable {
             throw new IllegalArgumentException(
                 "the API has the methods GET, POST, PUT, PATCH and DELETE, not " + method);
         }
-        if (!path.startsWith("/") || URI.create(path).getRawFragment() != null) {
-            throw new IllegalArgumentException("the path must begin with a slash and be escaped, like /v1/locks/a%20b");
-        }
+        services.transport().zone().checkRawPath(path);
         Request request = Request.raw(verb.equals("GET") ? Request.Kind.READ : Request.Kind.CHANGE, verb, path);
         return services.transport().send(request.withBody(fields)).body().toMap();
     }

@@ -124,13 +124,13 @@ final class Attempt {
 
     private void learnFrom(Response response, Json body) {
         response.index().ifPresent(transport.index(request)::set);
-        if (!request.isRaw()) {
+        if (!request.isAbsolute()) {
             transport.directory().learnOwner(server, response);
         }
         if (asksForMembers) {
             transport.directory().learnMembers(server, response);
         }
-        if (body.text("code").equals("unknown-zone") && !request.isRaw() && transport.directory().isDev()) {
+        if (body.text("code").equals("unknown-zone") && !request.isAbsolute() && transport.directory().isDev()) {
             transport.zone().onUnknownAtDevServer();
         }
         Log log = transport.context().log();

@@ -65,7 +65,7 @@ final class Directory {
 
     /** A raw request may concern another zone, so it never goes to the owner of the client's. */
     Optional<Server> learned(Request request) {
-        return request.isRaw() ? members.current() : owner.current().or(members::current);
+        return request.isAbsolute() ? members.current() : owner.current().or(members::current);
     }
 
     boolean hasSeveralServers() {

@@ -56,7 +56,7 @@ public final class Request {
         key = kind == Kind.CHANGE || kind == Kind.CLAIM || kind == Kind.RELEASE ? IdempotencyKey.random() : null;
     }
 
-    /** Its path is sent as it is, so it may concern another zone, and 202 is an answer. */
+    /** The program wrote it, so it has no older form, and 202 is an answer. */
     public static Request raw(Kind kind, String method, String path) {
         Request request = new Request(kind, method, Target.withoutName(path));
         request.isRaw = true;
@@ -154,6 +154,11 @@ public final class Request {
         return isRaw;
     }
 
+    /** Whether its path is sent as it is, and so may concern another zone. */
+    boolean isAbsolute() {
+        return isRaw && target.path().startsWith("/");
+    }
+
     boolean isInterruptible() {
         return isInterruptible;
     }
@@ -163,7 +168,7 @@ public final class Request {
     }
 
     boolean canListMembers() {
-        return !isRaw || target.path().startsWith("/v1/");
+        return !isAbsolute() || target.path().startsWith("/v1/");
     }
 
     Target target() {
@@ -187,7 +192,8 @@ public final class Request {
     }
 
     Message toMessage(String root, boolean isOlderForm, Map<String, String> serverHeaders, long index, ApiKey apiKey) {
-        String path = (isRaw ? "" : root) + (isOlderForm ? target.olderPath() : target.path());
+        String base = isRaw ? root + "/" : root;
+        String path = (isAbsolute() ? "" : base) + (isOlderForm ? target.olderPath() : target.path());
         Map<String, String> all = new HashMap<>(headers);
         all.putAll(serverHeaders);
         if (key != null) {

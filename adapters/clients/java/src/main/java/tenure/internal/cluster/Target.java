@@ -3,7 +3,7 @@ package tenure.internal.cluster;
 import tenure.internal.base.Json;
 
 /**
- * What a request is about. Except in a raw request, its paths begin below the client's zone.
+ * What a request is about. Unless they are absolute, its paths begin below the client's zone.
  *
  * @param path has its names in the query, where no proxy changes them
  * @param olderPath has them in the path, for servers before version 0.4.0

@@ -24,7 +24,7 @@ public final class Transport {
     private final Set<Call> calls = ConcurrentHashMap.newKeySet();
     /** The Lock-Index of the last answer. */
     private final AtomicLong zoneIndex = new AtomicLong();
-    /** The same for raw requests, which may concern a group with another log. */
+    /** The same for absolute paths, which may concern a group with another log. */
     private final AtomicLong rawIndex = new AtomicLong();
     private volatile long latency;
     private volatile CompletableFuture<Void> resumption = CompletableFuture.completedFuture(null);
@@ -124,12 +124,12 @@ public final class Transport {
         return directory;
     }
 
-    Zone zone() {
+    public Zone zone() {
         return zone;
     }
 
     AtomicLong index(Request request) {
-        return request.isRaw() ? rawIndex : zoneIndex;
+        return request.isAbsolute() ? rawIndex : zoneIndex;
     }
 
     /** How long the last answered attempt took. */
