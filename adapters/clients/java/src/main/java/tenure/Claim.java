@@ -14,6 +14,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Future;
+import tenure.errors.ClientClosedException;
 import tenure.errors.LockLostException;
 import tenure.errors.TenureException;
 import tenure.internal.base.Json;
@@ -30,6 +31,7 @@ final class Claim {
     private static final long WITHDRAWAL_WAIT = 100 * MILLISECOND;
     /** How long after the timeout a server may say that the lock is held. */
     private static final long VERDICT_TIME = SECOND;
+    private static final long PAUSE_IN_GRACE = 100 * MILLISECOND;
 
     private final Services services;
     private final LockOptions options;
@@ -142,9 +144,16 @@ final class Claim {
         while (true) {
             long waitsUntil = Math.min(waitEnds, Time.now() + MAX_DURATION);
             Request request = new Request(Request.Kind.CLAIM, "POST", target).withBody(body);
+            // The JVM may halt at any moment of the grace, which must leave no ticket behind.
+            boolean polls = wait > 0 && isInGrace();
+            request.withGrace(this::isInGrace).withWaitUntil(wait > 0 && !polls ? waitsUntil : 0);
             try {
-                return acquireOnce(bounded(request).withWaitUntil(wait > 0 ? waitsUntil : 0), withdrawal);
+                return acquireOnce(bounded(request), withdrawal);
             } catch (TenureException failure) {
+                if (polls && failure.hasCode("held", "limited") || failure.hasCode("closed") && isInGrace()) {
+                    pauseInGrace();
+                    continue;
+                }
                 boolean waitsLonger = waitsUntil < waitEnds && failure.hasCode("wait-timeout", "no-item");
                 // The grant has ended before the client could use it.
                 boolean isMissed =
@@ -156,6 +165,18 @@ final class Claim {
                 }
             }
         }
+    }
+
+    /** Running work may need further locks, but an item would be new work. */
+    private boolean isInGrace() {
+        return !needsItem && services.leases().isInGrace(Thread.currentThread());
+    }
+
+    private void pauseInGrace() {
+        if (Time.now() >= waitEnds) {
+            throw new ClientClosedException();
+        }
+        Time.awaitUninterruptibly(new CompletableFuture<>(), Math.min(Time.now() + PAUSE_IN_GRACE, waitEnds));
     }
 
     private Lease acquireOnce(Request request, String withdrawal) throws InterruptedException {

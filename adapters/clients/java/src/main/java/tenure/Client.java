@@ -229,6 +229,8 @@ public final class Client implements AutoCloseable {
     /**
      * Ends all waits with {@link ClientClosedException}, and ends the client's threads. It releases no lock.
      *
+     * <p>During the grace, a thread that holds a renewed lock can still get further locks, but no items.
+     *
      * <p>After the {@link ClientBuilder#closeGrace grace}, a lock that is still held is reported as lost, and ends with
      * its ttl. The program has a quarter of the ttl, at most 4 s, to stop its work and end the lock itself. The client
      * then waits up to 5 s for the servers to confirm releases and withdrawals.

@@ -2,6 +2,7 @@ package tenure;
 
 import static tenure.internal.base.Time.SECOND;
 
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -28,6 +29,7 @@ final class Leases {
     private final ExecutorService longRenewals;
     private final Set<Lease> held = ConcurrentHashMap.newKeySet();
     private final Map<Map.Entry<Thread, String>, Lease> byTaker = new ConcurrentHashMap<>();
+    private volatile long graceEnds;
     private boolean isInspecting;
     private boolean isClosed;
 
@@ -71,18 +73,33 @@ final class Leases {
     }
 
     /** Gives the work under renewed locks so much time to end them. */
-    void awaitEnds(long grace) {
-        long until = Time.now() + grace;
-        renewed().forEach(lease -> lease.ending().awaitFirstCall(until));
+    void beginGrace(long grace) {
+        graceEnds = Time.now() + grace;
+    }
+
+    /** Whether the client is ending, and waits for the work of this thread. */
+    boolean isInGrace(Thread thread) {
+        return Time.now() < graceEnds && renewed().stream().anyMatch(lease -> lease.taker() == thread);
+    }
+
+    /** Waits during the grace, also for the locks that the same threads take meanwhile. */
+    void awaitEnds() {
+        List<Lease> left = renewed();
+        while (!left.isEmpty() && Time.now() < graceEnds) {
+            left.forEach(lease -> lease.ending().awaitFirstCall(graceEnds));
+            List<Thread> takers = left.stream().map(Lease::taker).toList();
+            left = renewed().stream().filter(lease -> takers.contains(lease.taker())).toList();
+        }
     }
 
     /** Gives the work its grace, then tells it to stop, and gives it the usual margin to end its locks. */
-    void close(long grace) {
+    void close() {
+        Set<Lease> ending = new HashSet<>(renewed());
+        awaitEnds();
         synchronized (this) {
             isClosed = true;
         }
-        List<Lease> ending = renewed();
-        awaitEnds(grace);
+        ending.addAll(renewed());
         held.forEach(Lease::recall);
         long recalled = Time.now();
         ending.forEach(lease -> lease.ending().awaitFirstCall(recalled + lease.margin()));

@@ -39,8 +39,9 @@ final class Shutdown {
             return;
         }
         try {
+            services.leases().beginGrace(grace);
             services.transport().endWaits();
-            services.leases().close(grace);
+            services.leases().close();
             List<String> left = services.cleanups().awaitAll(Time.now() + CLEANUP_WAIT);
             report(left, !tryChangeHooks(Runtime.getRuntime()::removeShutdownHook));
         } finally {
@@ -55,9 +56,10 @@ final class Shutdown {
      * waiting claims, which begin again if the JVM does not halt.
      */
     private void prepareForExit() {
+        services.leases().beginGrace(grace);
         services.transport().suspendWaits();
         try {
-            services.leases().awaitEnds(grace);
+            services.leases().awaitEnds();
             report(services.cleanups().awaitAll(Time.now() + CLEANUP_WAIT), true);
         } finally {
             services.transport().resumeWaitsAfter(HALT_WAIT);

@@ -61,6 +61,50 @@ class ShutdownTest extends ServerFixture {
     }
 
     @Test
+    void onlyRunningWorkGetsLocksDuringTheGrace() throws Exception {
+        Client client = builder(port()).closeGrace(Duration.ofHours(1)).build();
+        HeldLock first = client.lock(name + "/first", LONG);
+        Task<Object> closing = new Task<>(Executors.callable(client::close));
+        assertThrows(ClientClosedException.class, () -> client.take(name));
+        assertInstanceOf(ClientClosedException.class, new Task<>(() -> client.lock(name)).failure());
+        HeldLock second = client.lock(name, LONG);
+        first.release();
+        assertEquals(Optional.empty(), client.tryLock(name));
+        second.check();
+        second.release();
+        closing.get();
+    }
+
+    @Test
+    void theEndOfTheGraceEndsTheWaitOfRunningWork() throws Exception {
+        Client client = builder(port()).closeGrace(Duration.ofMillis(300)).build();
+        Task<HeldLock> work = new Task<>(() -> {
+            try (HeldLock own = client.lock(name, LONG)) {
+                return client.lock(own.name(), LONG);
+            }
+        });
+        awaitWaiters(1);
+        client.close();
+        assertInstanceOf(ClientClosedException.class, work.failure());
+        assertEquals(0, view().number("waiting"));
+    }
+
+    @Test
+    void runningWorkGetsALockThatBecomesFreeDuringTheGraceOfTheHook() throws Exception {
+        HeldLock other = client().lock(name, LONG);
+        Relay relay = relay();
+        Process program = start(Nested.class, relay.port());
+        awaitWaiters(1);
+        program.toHandle().destroy();
+        awaitWaiters(0);
+        int claims = relay.requests().split("POST /v1/locks").length;
+        until(() -> relay.requests().split("POST /v1/locks").length >= claims + 2);
+        other.release();
+        assertEquals("finished", program.inputReader().readLine());
+        program.waitFor();
+    }
+
+    @Test
     void closeLeavesTheLocksThatAreMeantToOutliveIt() throws Exception {
         for (LockOptions options : List.of(LONG.owner("ann"), LONG.withoutRenewal(), LONG.withoutTtl())) {
             Client client = client();
@@ -182,6 +226,18 @@ class ShutdownTest extends ServerFixture {
                 }
                 own.check();
             }
+        }
+    }
+
+    static final class Nested {
+        private Nested() { }
+
+        public static void main(String[] arguments) throws InterruptedException {
+            Client client = builder(Integer.parseInt(arguments[0])).closeGrace(Duration.ofHours(1)).build();
+            HeldLock own = client.lock(arguments[1] + "/own", LONG);
+            client.lock(arguments[1], LONG).release();
+            System.out.println("finished");
+            own.release();
         }
     }
 

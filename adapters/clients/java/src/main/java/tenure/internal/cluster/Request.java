@@ -7,6 +7,7 @@ import static tenure.internal.base.Time.SECOND;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.function.BooleanSupplier;
 import tenure.internal.base.Json;
 import tenure.internal.base.Time;
 import tenure.internal.http.Message;
@@ -46,6 +47,7 @@ public final class Request {
     private boolean isRaw;
     private boolean isInterruptible = true;
     private boolean triesOnce;
+    private BooleanSupplier isInGrace = () -> false;
     private boolean mayHaveEffect;
     private final long created = Time.now();
 
@@ -110,6 +112,12 @@ public final class Request {
         return this;
     }
 
+    /** A closing client sends this claim while the condition holds. */
+    public Request withGrace(BooleanSupplier condition) {
+        isInGrace = condition;
+        return this;
+    }
+
     /** The same request to the servers, for another call with the usual times. */
     public Request copy() {
         Request copy = new Request(kind, method, target).withBody(body).withKey(key);
@@ -161,6 +169,10 @@ public final class Request {
 
     boolean isInterruptible() {
         return isInterruptible;
+    }
+
+    boolean isInGrace() {
+        return isInGrace.getAsBoolean();
     }
 
     boolean triesOnce() {

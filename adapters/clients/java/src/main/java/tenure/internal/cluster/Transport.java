@@ -112,8 +112,8 @@ public final class Transport {
     }
 
     boolean isClosedFor(Request request) {
-        return isClosed || refusesWaits && (request.is(Request.Kind.CLAIM) || request.is(Request.Kind.POLL))
-            || request.isWaitingClaim() && !resumption.isDone();
+        boolean isWait = request.is(Request.Kind.CLAIM) && !request.isInGrace() || request.is(Request.Kind.POLL);
+        return isClosed || refusesWaits && isWait || request.isWaitingClaim() && !resumption.isDone();
     }
 
     Context context() {
