@@ -86,9 +86,12 @@ func ExampleClient_LockFromPool() {
 
 func ExampleClient_WithLock() {
 	err := c.WithLock(ctx, "report", func(ctx context.Context, lock *tenure.Lock) error {
-		<-ctx.Done() // work that takes longer than the ttl
+		if err := lock.Renew(ctx, time.Second); err != nil {
+			return err
+		}
+		<-ctx.Done() // a step hangs
 		return ctx.Err()
-	}, tenure.TTL(time.Second), tenure.NoRenew())
+	}, tenure.NoRenew())
 	fmt.Println(errors.Is(err, tenure.ErrLost))
 	// Output: true
 }

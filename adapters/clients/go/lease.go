@@ -31,6 +31,7 @@ type lease struct {
 	received     time.Duration   // when its grant arrived
 	ctx          context.Context // ends with a loss or a release
 	cancel       context.CancelCauseFunc
+	renewalTurn  chan struct{} // full during a renewal
 
 	mu         sync.Mutex
 	ttl        time.Duration // 0 for a static lock
@@ -43,7 +44,7 @@ type lease struct {
 }
 
 func newLease(ctx context.Context, c *Client, g *grant, t *terms, sent time.Duration) *lease {
-	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever}
+	l := &lease{client: c, name: g.Lock, token: g.Token, fence: g.Fence, sent: sent, length: forever, renewalTurn: make(chan struct{}, 1)}
 	for _, part := range g.All {
 		l.names = append(l.names, part.Lock)
 	}
@@ -135,7 +136,7 @@ func (l *lease) tick() {
 	l.check()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ctx.Err() != nil {
+	if l.ctx.Err() != nil || l.length == forever {
 		return
 	}
 	now, next := l.client.now(), l.lossTime()
@@ -180,10 +181,27 @@ func (r renewal) length() time.Duration {
 	return transport.FromMillis(r.TTL)
 }
 
-// renew sends one renewal. Only one runs at a time, and only it changes the ttl.
 func (l *lease) renew(ctx context.Context, patience time.Duration) error {
+	return l.renewFor(ctx, 0, patience)
+}
+
+// renewFor sends one renewal, with a new ttl unless that is 0. Only one runs at a
+// time, and only it changes the ttl.
+func (l *lease) renewFor(ctx context.Context, ttl, patience time.Duration) error {
+	select {
+	case l.renewalTurn <- struct{}{}:
+		defer func() { <-l.renewalTurn }()
+	case <-ctx.Done():
+		return transport.ContextError(ctx)
+	}
 	var renewed renewal
 	r := l.request("PATCH", "")
+	if ttl != 0 && !l.isStatic {
+		ttl = max(ttl, l.atLeast)
+		r.Body = map[string]any{"ttl": transport.Millis(ttl), "follows": l.renewals}
+		l.shorten(ttl)
+		l.tick()
+	}
 	r.IsRenewal, r.Patience, r.Timeout = true, patience, l.ttl/6
 	a, err := l.client.send(ctx, r, &renewed)
 	if err != nil {
@@ -199,6 +217,15 @@ func (l *lease) renew(ctx context.Context, patience time.Duration) error {
 	l.sent, l.length = a.Sent, renewed.length()
 	l.isRevoked = l.isRevoked || renewed.Revoked != nil
 	return nil
+}
+
+// shorten applies a ttl before it is sent, because the answer may be lost.
+func (l *lease) shorten(ttl time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if now := l.client.now(); now+ttl < l.sent+l.length {
+		l.sent, l.length, l.ttl = now, ttl, ttl
+	}
 }
 
 // request returns a request with the lock token.

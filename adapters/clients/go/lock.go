@@ -1,8 +1,10 @@
 package tenure
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"time"
 )
 
 // A Lock is held by this program. It is safe for concurrent use.
@@ -50,6 +52,30 @@ func (l *Lock) Revoked() bool {
 	l.lease.mu.Lock()
 	defer l.lease.mu.Unlock()
 	return l.lease.isRevoked
+}
+
+// Renew restarts the lease with a new ttl, which later renewals keep, or with its
+// own if ttl is 0. The ttl is raised to [AtLeast]. With [NoRenew], call it after
+// each step of the work, so that a job that hangs loses its lock.
+//
+// It fails with [Lock.Err] if the lock has ended. After another error, the lease
+// ends at the earlier of its old and its new time.
+func (l *Lock) Renew(ctx context.Context, ttl time.Duration) error {
+	if err := checkTTL(ttl); ttl != 0 && err != nil {
+		return err
+	}
+	if err := l.Err(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(l.lease.ctx, cancel)()
+	err := l.lease.renewFor(ctx, min(ttl, forever), l.lease.client.transport.Patience())
+	if hasCode(err, "not-held") {
+		l.lease.lose(err)
+	}
+	l.lease.tick()
+	return cmp.Or(l.Err(), err)
 }
 
 // Release ends the context and the renewals, and frees the lock. Call it when

@@ -32,8 +32,8 @@ func newTerms(options []Option, names ...string) (*terms, error) {
 	for _, option := range options {
 		option(t)
 	}
-	if t.ttl < 500*time.Millisecond {
-		return nil, fmt.Errorf("tenure: a ttl of %v is below 500ms: write it like 30*time.Second", t.ttl)
+	if err := checkTTL(t.ttl); err != nil {
+		return nil, err
 	}
 	if t.lockDelay < 0 {
 		return nil, errors.New("tenure: the lock delay must not be negative")
@@ -73,6 +73,13 @@ func newTerms(options []Option, names ...string) (*terms, error) {
 	return t, nil
 }
 
+func checkTTL(ttl time.Duration) error {
+	if ttl < 500*time.Millisecond {
+		return fmt.Errorf("tenure: a ttl of %v is below 500ms: write it like 30*time.Second", ttl)
+	}
+	return nil
+}
+
 func (t *terms) hasLockDelay() bool {
 	return t.lockDelay > 0 || t.fields["lock_delay"] != nil || t.fields["lock_delay_ms"] != nil
 }
@@ -93,7 +100,7 @@ func Wait(d time.Duration) Option {
 	return func(t *terms) { t.wait = min(max(d, 0), forever) }
 }
 
-// NoRenew lets the lock end after its ttl.
+// NoRenew lets the lock end after its ttl, unless the program calls [Lock.Renew].
 func NoRenew() Option {
 	return func(t *terms) { t.renews = false }
 }

@@ -34,7 +34,8 @@ type request struct {
 	Shared               bool
 	Renew                *bool
 	Permits, Capacity    int
-	Count                int
+	Prefix               string
+	Count, Tasks         int
 	Priority             *int
 	Mode, Any, Tolerates string
 	Modes                []string

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,10 @@ func serve(ctx context.Context, r request) (object, error) {
 		time.Sleep(millis(r.Block))
 		at := monotonic()
 		return object{"at": at, "held": h.lock.Err() == nil}, nil
+	case "renew":
+		return object{}, h.lock.Renew(ctx, millis(r.TTL))
+	case "burst":
+		return object{"finished": r.Tasks}, burst(ctx, c, r)
 	case "release":
 		return object{}, h.lock.Release(ctx)
 	case "done":
@@ -146,6 +151,23 @@ func claim(ctx context.Context, c *tenure.Client, r request) (ok object, err err
 	ok["names"] = h.lock.Names()
 	ok["token"] = h.lock.Token()
 	return ok, nil
+}
+
+func burst(ctx context.Context, c *tenure.Client, r request) (first error) {
+	results := make(chan error)
+	for task := range r.Tasks {
+		go func() {
+			lock, err := c.Lock(ctx, cmp.Or(r.Name, r.Prefix+strconv.Itoa(task)), options(r)...)
+			if err == nil {
+				err = lock.Release(ctx)
+			}
+			results <- err
+		}()
+	}
+	for range r.Tasks {
+		first = cmp.Or(first, <-results)
+	}
+	return first
 }
 
 func options(r request) []tenure.Option {

@@ -13,8 +13,12 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.LongStream;
 import tenure.Client;
 import tenure.HeldLock;
 import tenure.Item;
@@ -85,6 +89,7 @@ public final class Driver {
             case "take" -> hold(id, client.take(request.text("queue"), Options.ofClaim(request)));
             case "campaign" -> hold(id, client.campaign(name, request.text("value"), Options.ofClaim(request)));
             case "adopt" -> hold(id, client.adopt(name, request.text("token")));
+            case "burst" -> Map.of("finished", burst(request, client));
             case "verify" -> Map.of("held", client.verify(name, Long.parseLong(request.text("fence"))));
             case "check" -> {
                 Thread.sleep(request.number("block_ms"));
@@ -121,6 +126,13 @@ public final class Driver {
             case "close" -> client.close();
             case "cancel" -> Optional.ofNullable(running.get(request.number("request"))).ifPresent(Thread::interrupt);
             case "release", "resign" -> stopWork(handle).release();
+            case "renew" -> {
+                if (request.has("ttl_ms")) {
+                    locks.get(handle).renew(Duration.ofMillis(request.number("ttl_ms")));
+                } else {
+                    locks.get(handle).renew();
+                }
+            }
             case "done" -> ((Item) stopWork(handle)).done();
             case "fail" -> ((Item) stopWork(handle)).fail(request.text("reason"));
             case "proclaim" -> ((Leadership) locks.get(handle)).proclaim(request.text("value"));
@@ -145,6 +157,28 @@ public final class Driver {
             return client.admit(Options.pairs(request.text("limits")), options);
         }
         return request.has("any") ? client.lockAny(names, options) : client.lockAll(names, options);
+    }
+
+    private static int burst(Json request, Client client) throws InterruptedException {
+        CountDownLatch started = new CountDownLatch((int) request.number("tasks"));
+        List<FutureTask<Void>> tasks = LongStream.range(0, started.getCount())
+            .mapToObj(task -> request.has("name") ? request.text("name") : request.text("prefix") + task)
+            .map(name -> new FutureTask<Void>(() -> {
+                started.countDown();
+                started.await();
+                client.lock(name, Options.ofClaim(request)).release();
+                return null;
+            }))
+            .toList();
+        tasks.forEach(task -> new Thread(task).start());
+        try {
+            for (FutureTask<Void> task : tasks) {
+                task.get();
+            }
+        } catch (ExecutionException failure) {
+            throw failure.getCause() instanceof TenureException refusal ? refusal : new IllegalStateException(failure);
+        }
+        return tasks.size();
     }
 
     private Map<String, Object> hold(long id, HeldLock lock) {

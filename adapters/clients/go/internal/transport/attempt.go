@@ -94,7 +94,11 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err error) {
 	r := c.r
 	e.method, e.header, e.withKey = r.Method, http.Header{}, true
-	e.onSend = func() { r.unsettled.Add(1) }
+	endTurn := func() {}
+	if r.Poll != 0 || r.WaitsUntil != 0 && e.isOlderForm { // a healthy server may be silent for long
+		endTurn = c.endTurn
+	}
+	e.onSend = func() { r.unsettled.Add(1); endTurn() }
 	set := func(name, value string) {
 		// Such as the line end after a token from a file, which no header may contain.
 		if value = strings.Join(strings.FieldsFunc(value, unicode.IsControl), " "); value != "" {
@@ -118,8 +122,11 @@ func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err err
 		claim := maps.Clone(r.Claim)
 		if r.WaitsUntil != 0 { // without any wait, the refusal would be "held"
 			claim["wait"] = Millis(min(max(r.WaitsUntil-c.t.Now(), time.Millisecond), MaxWait))
+			if e.askAgain = c.askAgain; !c.isWaiting && c.t.turns.isBusy() {
+				e.askAgain = busyAskAgain
+			}
 			if !e.isOlderForm {
-				claim["ask_again"] = Millis(c.askAgain)
+				claim["ask_again"] = Millis(e.askAgain)
 			}
 		}
 		body = claim

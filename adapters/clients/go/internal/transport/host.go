@@ -152,7 +152,7 @@ func (t *Transport) noteFound() {
 
 // noteServed takes note of the server that told the outcome of a request.
 func (t *Transport) noteServed(s *server) {
-	t.hasServed.Store(true)
+	t.lastServed.Store(int64(t.Now()))
 	t.owner.noteServed(s)
 	t.members.noteServed(s)
 	if !s.isLearned() {

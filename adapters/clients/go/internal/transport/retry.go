@@ -30,6 +30,7 @@ type call struct {
 	t *Transport
 	r *Request
 
+	created   time.Duration
 	patience  time.Duration
 	deadline  time.Duration // when the patience ends
 	silence   time.Duration // how long a silent server may take, if there is another
@@ -42,6 +43,11 @@ type call struct {
 	// It has left an attempt for a server that was found. It does so only once,
 	// since one that fails requests would leave a slow server no time to answer.
 	hasLeft bool
+
+	hasBegun        bool   // it has asked for a turn
+	isWaiting       bool   // at a healthy server, on a connection of its own, so it needs no turn
+	needsConfigured bool   // the last failure was that of a learned server
+	endTurn         func() // may be called again
 }
 
 // A round has one attempt at each configured server.
@@ -54,7 +60,7 @@ type round struct {
 type attemptFunc func(ctx context.Context, s *server, index uint64) (*Answer, error)
 
 func newCall(ctx context.Context, t *Transport, r *Request) *call {
-	c := &call{t: t, r: r, pause: firstPause, failures: map[*server]error{}}
+	c := &call{t: t, r: r, created: t.Now(), endTurn: func() {}, pause: firstPause, failures: map[*server]error{}}
 	c.patience = cmp.Or(r.Patience, t.Patience())
 	c.deadline, c.silence = t.Now()+c.patience, c.patience/3
 	share := MaxWait // of the program's timeout
@@ -108,7 +114,11 @@ func (c *call) timeout() time.Duration {
 }
 
 func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
-	for s := cmp.Or(c.learnedServer(), c.nextConfigured(ctx)); ; {
+	defer func() { c.endTurn() }()
+	for s := c.nextServer(ctx); ; {
+		if c.endTurn(); !c.isWaiting && c.takeTurn(ctx) {
+			s = c.nextServer(ctx) // others may have failed there meanwhile
+		}
 		// Before the clock: an index from after a long pause would let a late copy pass.
 		index := c.index().Load()
 		if ctx.Err() != nil {
@@ -144,16 +154,21 @@ func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
 		if c.r.triesOnce {
 			return nil, c.unavailable()
 		}
-		if s.isLearned() { // the configured servers get at least every second attempt, and decide how the call fails
-			s = c.nextConfigured(ctx)
-			continue
-		}
-		if err := c.lastingFailure(); err != nil {
+		if err := c.lastingFailure(); err != nil && !s.isLearned() { // the configured servers decide how the call fails
 			return nil, err
 		}
-		next := c.nextConfigured(ctx)
-		s = cmp.Or(c.learnedServer(), next)
+		c.endTurn() // before the pause
+		s = c.nextServer(ctx)
 	}
+}
+
+// nextServer gives the configured servers at least every second attempt.
+func (c *call) nextServer(ctx context.Context) *server {
+	next := c.nextConfigured(ctx)
+	if c.needsConfigured {
+		return next
+	}
+	return cmp.Or(c.learnedServer(), next)
 }
 
 // nextConfigured returns a server that has not failed in this round. If all have,
@@ -190,6 +205,7 @@ func (c *call) noteFailure(ctx context.Context, s *server, a *Answer, err error)
 		c.round.asked = max(c.round.asked, a.retryAfter)
 	}
 	c.t.noteFailure(s)
+	c.isWaiting, c.needsConfigured = false, s.isLearned()
 	c.silence = c.patience / 3 // on a slow network, the next attempt needs all that is left of a deadline
 	if s.isLearned() {
 		return
@@ -230,7 +246,7 @@ func (c *call) lastingFailure() error {
 	}
 	// If the settings have worked, an untrusted server has probably got a former address of
 	// the cluster, which a member or the next lookup may still reach.
-	mayHaveMoved := c.t.hasServed.Load() && slices.ContainsFunc(failures, isUntrusted)
+	mayHaveMoved := c.t.lastServed.Load() != 0 && slices.ContainsFunc(failures, isUntrusted)
 	if all(failures, isPermanent) && !mayHaveMoved && !c.r.IsRenewal {
 		return c.unavailable()
 	}

@@ -37,9 +37,10 @@ type exchange struct {
 	method, path string
 	header       http.Header
 	body         []byte
-	withKey      bool   // the API key
-	isOlderForm  bool   // for a server before version 0.4
-	onSend       func() // if not nil, called just before the request is written
+	withKey      bool          // the API key
+	isOlderForm  bool          // for a server before version 0.4
+	askAgain     time.Duration // of a waiting claim
+	onSend       func()        // if not nil, called just before the request is written
 }
 
 // A response is a whole HTTP response.

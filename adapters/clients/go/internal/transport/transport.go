@@ -53,12 +53,14 @@ type Transport struct {
 	endBackground context.CancelFunc
 	tasks         tasks
 	withdrawals   withdrawals
+	turns         turns
+	renewalTurns  turns
 
-	preferred atomic.Pointer[server] // the configured one that answered last, or the next if that has failed since
-	index     atomic.Uint64          // the Lock-Index of the last answer
-	rawIndex  atomic.Uint64          // the same for absolute paths, which may concern a group with another log
-	latency   atomic.Int64           // how long the last answered attempt took
-	hasServed atomic.Bool            // a server has told the outcome of a request
+	preferred  atomic.Pointer[server] // the configured one that answered last, or the next if that has failed since
+	index      atomic.Uint64          // the Lock-Index of the last answer
+	rawIndex   atomic.Uint64          // the same for absolute paths, which may concern a group with another log
+	latency    atomic.Int64           // how long the last answered attempt took
+	lastServed atomic.Int64           // when a server last told the outcome of a request, or 0
 
 	memberList       atomic.Pointer[memberList] // the last one
 	listCurrentUntil atomic.Int64
@@ -110,6 +112,7 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 	t := &Transport{Now: uptime, options: options, apiKey: s.APIKey, trust: trust, resolve: lookUp, warned: map[string]bool{}}
 	t.found, t.tasks.open = make(chan struct{}), map[chan struct{}]string{}
 	t.withdrawals.turn, t.withdrawals.open = make(chan struct{}, 1), make(chan struct{}, withdrawalsAtOnce)
+	t.turns, t.renewalTurns = newTurns(maxTurns), newTurns(maxTurns)
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
 	t.discovery, t.hasNoCluster = s.Discovery, s.IsDefault
 	t.memberList.Store(&memberList{Version: "0"})

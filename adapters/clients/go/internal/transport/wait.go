@@ -19,7 +19,7 @@ var errAskAgain = errors.New("the claim still waits")
 func (c *call) await(ctx context.Context, s *server, e exchange) (*response, error) {
 	began := c.t.Now()
 	c.deadline = min(c.deadline, began+c.patience)
-	due := min(began+c.askAgain, max(began, c.r.WaitsUntil))
+	due := min(began+e.askAgain, max(began, c.r.WaitsUntil))
 	end := due + min(c.timeout(), c.deadline-began)
 	if e.isOlderForm {
 		end = began + c.olderWait
@@ -45,5 +45,6 @@ func (c *call) continueWait(s *server) {
 	c.t.noteServed(s)
 	c.renewPatience(c.r.WaitsUntil)
 	c.doublings, c.pause, c.round, c.hasLeft = 0, firstPause, round{}, false
+	c.isWaiting = true
 	clear(c.failures)
 }

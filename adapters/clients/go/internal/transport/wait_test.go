@@ -92,6 +92,7 @@ func TestManyWaitsKeepTheirConnections(t *testing.T) {
 		served(w, r)
 	})
 	client := clientOf(t, time.Minute, m)
+	client.turns = newTurns(claims)         // the mock ignores ask_again
 	client.latency.Store(int64(maxTimeout)) // so that no attempt times out
 	for range allOpen {                     // all connections are idle in between, which is the worst case
 		var waits sync.WaitGroup

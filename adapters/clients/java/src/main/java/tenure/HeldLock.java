@@ -1,5 +1,6 @@
 package tenure;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import tenure.errors.LockLostException;
@@ -47,6 +48,24 @@ public class HeldLock implements AutoCloseable {
      */
     public void check() {
         lease.check();
+    }
+
+    /**
+     * Restarts the lease. With {@link LockOptions#withoutRenewal}, call it after each step of the work, so that a job
+     * that hangs loses its lock.
+     *
+     * @throws LockLostException after a loss or a release
+     */
+    public void renew() throws InterruptedException {
+        lease.renewByHand(0);
+    }
+
+    /**
+     * Like {@link #renew()}, with a new ttl, which later renewals keep. It is raised to {@link LockOptions#atLeast}.
+     * If the call fails, the lease ends at the earlier of its old and its new time.
+     */
+    public void renew(Duration ttl) throws InterruptedException {
+        lease.renewByHand(Math.max(LockOptions.checkedTtl(ttl), lease.terms().atLeast()));
     }
 
     /** Returns whether an operator wants the lock back. It is lost before the operator's deadline. */

@@ -4,9 +4,13 @@ import static tenure.internal.base.Time.FOREVER;
 import static tenure.internal.base.Time.SECOND;
 
 import java.lang.ref.WeakReference;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.Future;
+import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Supplier;
 import tenure.errors.LockLostException;
+import tenure.errors.TenureException;
 import tenure.errors.UnavailableException;
 import tenure.internal.base.Json;
 import tenure.internal.base.Time;
@@ -24,12 +28,15 @@ final class Lease {
     private final Ending ending;
     private final Thread taker = Thread.currentThread();
     private final LossNotice notice;
+    private final ReentrantLock renewalTurn = new ReentrantLock();
     private State state = State.HELD;
     private String lossReason;
     private long ttl;
     /** When the request was sent from which the lease counts. */
     private long sent;
     private long length;
+    /** How many the servers have counted. */
+    private long renewals;
     private boolean isRevoked;
     private boolean endsWithTaker;
     private Future<?> timer;
@@ -209,14 +216,51 @@ final class Lease {
         onRenewed(services.sendAsHolder(name(), request));
     }
 
+    /** A ttl of 0 keeps the present one. */
+    void renewByHand(long newTtl) throws InterruptedException {
+        try {
+            renewInTurn(() -> prepareRenewalByHand(newTtl));
+        } catch (TenureException failure) {
+            if (failure.hasCode("not-held")) {
+                lose(failure.getMessage());
+            }
+            check();
+            throw failure;
+        }
+        tick();
+        check();
+    }
+
+    private synchronized Request prepareRenewalByHand(long newTtl) {
+        check();
+        if (newTtl != 0 && !terms.isStatic() && Time.now() + newTtl < sent + length) { // the answer may be lost
+            sent = Time.now();
+            length = newTtl;
+            ttl = newTtl;
+            tick();
+        }
+        return renewalRequest().withDeadline(lossTime())
+            .withBody(newTtl == 0 ? Map.of() : Map.of("ttl", Time.format(newTtl), "follows", renewals));
+    }
+
+    /** If renewals overlapped, the answer to an earlier one could undo a shorter ttl. */
+    private void renewInTurn(Supplier<Request> request) throws InterruptedException {
+        renewalTurn.lockInterruptibly();
+        try {
+            onRenewed(services.transport().send(request.get()));
+        } finally {
+            renewalTurn.unlock();
+        }
+    }
+
     private synchronized void onRenewed(Answer answer) {
+        renewals = answer.body().number("renewal");
         sent = answer.sent();
         length = lengthAfter(answer.body());
         isRevoked |= answer.body().has("revoked_ms");
         if (!isRevoked) { // a revocation caps the answer's ttl, and the margin must not shrink with that
             ttl = length;
         }
-        renewal = null;
     }
 
     /** Does what is due. It sets a timer only if the next inspection would be too late. */
@@ -236,8 +280,11 @@ final class Lease {
 
     private void renewUntilLost() {
         try {
-            onRenewed(services.transport().send(renewalRequest().withPatience(FOREVER)));
-            tick();
+            renewInTurn(() -> renewalRequest().withPatience(FOREVER));
+            synchronized (this) {
+                renewal = null;
+                tick();
+            }
         } catch (InterruptedException ended) {
             Thread.currentThread().interrupt();
         } catch (RuntimeException failure) {

@@ -43,10 +43,14 @@ public final class LockOptions {
 
     /** Sets how long the lock lasts after its last renewal, and so after a crash: from 500 ms to 30 days. */
     public LockOptions ttl(Duration ttl) {
+        return with(Timing.TTL, checkedTtl(ttl));
+    }
+
+    static long checkedTtl(Duration ttl) {
         if (Time.nanos(ttl) < MIN_TTL || Time.nanos(ttl) > MAX_TTL) {
             throw new IllegalArgumentException("the ttl " + ttl + " is not between 500 ms and 30 days");
         }
-        return with(Timing.TTL, Time.nanos(ttl));
+        return Time.nanos(ttl);
     }
 
     /** Takes a static lock. It lasts until its release, even after a crash, and is never reported as lost. */
@@ -54,7 +58,7 @@ public final class LockOptions {
         return with(Timing.TTL, FOREVER);
     }
 
-    /** Lets the lock end after its ttl. */
+    /** Lets the lock end after its ttl, unless the program calls {@link HeldLock#renew()}. */
     public LockOptions withoutRenewal() {
         return new LockOptions(fields, modes, timings, false);
     }

@@ -19,6 +19,11 @@ final class Call {
     private final FailureReport failures;
     private final Thread thread = Thread.currentThread();
     private final Set<Server> triedInRound = new HashSet<>();
+    private final Turns turns;
+    private CompletableFuture<Void> turn;
+    private boolean hasBegun;
+    /** The last failure was that of a learned server. */
+    private boolean needsConfigured;
     private Attempt current;
     /** The attempt of a slow renewal that has timed out, and is still open. */
     private Attempt previous;
@@ -31,6 +36,7 @@ final class Call {
         this.transport = transport;
         this.request = request;
         directory = transport.directory();
+        turns = transport.turns(request);
         timeouts = new Timeouts(transport, request);
         failures = new FailureReport(directory);
     }
@@ -57,6 +63,7 @@ final class Call {
         } finally {
             closeCurrent();
             closePrevious();
+            endTurn();
             if (hasPendingInterrupt) {
                 thread.interrupt();
             }
@@ -64,9 +71,15 @@ final class Call {
     }
 
     private Attempt attemptUntilDecided() throws InterruptedException {
-        Server server = directory.learned(request).orElse(nextConfigured());
+        Server server = nextServer();
         boolean isOlderForm = false;
+        boolean isWaiting = false; // at a healthy server, on a connection of its own
         while (!isDecidedByPrevious()) {
+            if (isWaiting || request.is(Request.Kind.POLL) || isOlderForm && request.isWaitingClaim()) {
+                endTurn();
+            } else if (turn == null && queueForTurn()) {
+                server = nextServer(); // others may have failed there meanwhile
+            }
             // Before the clock is read: an index from after a long pause would let a late copy pass.
             long index = transport.index(request).get();
             throwIfAborted();
@@ -80,6 +93,7 @@ final class Call {
             if (outcome.kind() == Outcome.Kind.WAITING) {
                 onHealthyWait(server);
             }
+            isWaiting = outcome.kind() == Outcome.Kind.WAITING || isWaiting && outcome.staysAtServer();
             isOlderForm = outcome.kind() == Outcome.Kind.OLDER_SERVER;
             if (!isDecidedByPrevious()) {
                 setCurrentAside(outcome);
@@ -87,6 +101,34 @@ final class Call {
             }
         }
         return previous;
+    }
+
+    /** Returns whether the call had to wait. */
+    private boolean queueForTurn() throws InterruptedException {
+        boolean isNew = !hasBegun && !request.followsClaim();
+        hasBegun = true;
+        turn = turns.enter(!isNew);
+        if (turn.isDone()) {
+            return false;
+        }
+        wakeAfter(turn);
+        do {
+            await(turn::isDone, timeouts.queueEnds());
+            if (failures.isEmpty()) {
+                timeouts.onQueued();
+            }
+        } while (!turn.isDone() && Time.now() < timeouts.queueEnds());
+        if (isNew && request.key() != null) { // its age and its lease count from here
+            request.withKey(IdempotencyKey.random());
+        }
+        return true;
+    }
+
+    private void endTurn() {
+        if (turn != null) {
+            turns.leave(turn);
+            turn = null;
+        }
     }
 
     private Outcome awaitLookup(Server server) throws InterruptedException {
@@ -107,6 +149,7 @@ final class Call {
 
     private Outcome attempt(Server server, long index, boolean isOlderForm) throws InterruptedException {
         isServerFound = false;
+        request.onAttempt(turn != null && turns.isBusy());
         current = new Attempt(transport, request, server, index, isOlderForm);
         wakeAfter(current.exchange().response());
         if (request.isWaitingClaim()) {
@@ -184,14 +227,20 @@ final class Call {
         if (request.triesOnce()) {
             throw failures.unavailable();
         }
-        if (server.isLearned()) { // the configured ones get every second attempt, and decide how the call fails
+        endTurn(); // before the pause
+        needsConfigured = server.isLearned();
+        if (needsConfigured) { // they get every second attempt, and decide how the call fails
             return nextConfigured();
         }
         triedInRound.add(server);
         failures.add(server, failure, failure == Outcome.TIMEOUT && timeouts.isOver());
         failures.throwIfLasting(request);
+        return nextServer();
+    }
+
+    private Server nextServer() throws InterruptedException {
         Server next = nextConfigured();
-        return directory.learned(request).orElse(next);
+        return needsConfigured ? next : directory.learned(request).orElse(next);
     }
 
     /** If all have failed in this round, pauses and begins the next. */

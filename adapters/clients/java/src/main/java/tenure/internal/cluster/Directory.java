@@ -31,7 +31,7 @@ final class Directory {
     private volatile String membersVersion = "0";
     /** The configured server that answered last, or the next if that has failed since. */
     private volatile Server preferred;
-    private volatile boolean hasServed;
+    private volatile long lastServed;
     private volatile boolean isDev;
 
     Directory(Context context) {
@@ -72,8 +72,9 @@ final class Directory {
         return hosts.size() > 1 || hosts.get(0).servers().size() > 1 || !owner.isEmpty() || !members.isEmpty();
     }
 
-    boolean hasServed() {
-        return hasServed;
+    /** When a server last told the outcome of a request, or 0. */
+    long lastServed() {
+        return lastServed;
     }
 
     /** Whether the last list of members was that of a server with --dev. */
@@ -87,7 +88,7 @@ final class Directory {
     }
 
     void onServed(Server server) {
-        hasServed = true;
+        lastServed = Time.now();
         owner.onServed(server);
         members.onServed(server);
         if (!server.isLearned()) {

@@ -44,7 +44,7 @@ final class FailureReport {
             }
         }
         // If the settings have worked, an untrusted server has probably got a former address of the cluster.
-        Set<Outcome.Kind> lasting = directory.hasServed()
+        Set<Outcome.Kind> lasting = directory.lastServed() != 0
             ? EnumSet.of(Outcome.Kind.REFUSED_BY_PROXY)
             : EnumSet.of(Outcome.Kind.REFUSED_BY_PROXY, Outcome.Kind.UNTRUSTED);
         if (lasting.containsAll(kinds()) && !request.is(Request.Kind.RENEWAL)) {

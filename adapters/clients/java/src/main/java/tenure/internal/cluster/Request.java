@@ -17,6 +17,8 @@ import tenure.internal.settings.ApiKey;
 public final class Request {
     /** How long a server holds one attempt of a waiting claim, at most. */
     static final long ASK_AGAIN = 2 * SECOND;
+    /** The same while it has a turn that others may need. */
+    private static final long BUSY_ASK_AGAIN = 50 * MILLISECOND;
 
     /** The rules by which a request is repeated. */
     public enum Kind {
@@ -48,6 +50,7 @@ public final class Request {
     private boolean isInterruptible = true;
     private boolean triesOnce;
     private BooleanSupplier isInGrace = () -> false;
+    private boolean hasBusyTurn;
     private boolean mayHaveEffect;
     private final long created = Time.now();
 
@@ -143,7 +146,16 @@ public final class Request {
     long holdTime(boolean isOlderForm) {
         return isOlderForm
             ? Math.min(Math.max((Math.min(deadline, waitsUntil) - created) / 3, ASK_AGAIN), Timeouts.MAX)
-            : Math.min(Math.max((deadline - created) / 3, SECOND / 2), ASK_AGAIN);
+            : Math.min(Math.max((deadline - created) / 3, SECOND / 2), hasBusyTurn ? BUSY_ASK_AGAIN : ASK_AGAIN);
+    }
+
+    void onAttempt(boolean isInBusyTurn) {
+        hasBusyTurn = isInBusyTurn;
+    }
+
+    /** Whether it belongs to an earlier claim. Only then may another call have sent its key. */
+    boolean followsClaim() {
+        return kind == Kind.RELEASE || headers.containsKey("Lock-Token");
     }
 
     void onPossibleEffect() {

@@ -17,6 +17,7 @@ final class Timeouts {
     private final Transport transport;
     private final Request request;
     private final long patience;
+    private final long created = Time.now();
     private long patienceEnds;
     /** How long a silent server may take, if there is another. */
     private long silence;
@@ -48,6 +49,16 @@ final class Timeouts {
         }
         long first = Math.min(Math.max(usual, 2 * transport.latency()), MAX);
         return Math.min(first << doublings, MAX);
+    }
+
+    /** When the wait for a turn ends. A renewal then goes ahead: longer leases may spend all on a silent server. */
+    long queueEnds() {
+        return request.is(Request.Kind.RENEWAL) ? Math.min(created + request.firstTimeout(), deadline()) : deadline();
+    }
+
+    /** A queue that moves uses up no patience. */
+    void onQueued() {
+        patienceEnds = Math.max(patienceEnds, transport.directory().lastServed() + patience);
     }
 
     /** When an attempt that begins at present has timed out. */

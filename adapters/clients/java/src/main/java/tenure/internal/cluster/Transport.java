@@ -22,6 +22,8 @@ public final class Transport {
     private final Zone zone;
     private final long patience;
     private final Set<Call> calls = ConcurrentHashMap.newKeySet();
+    private final Turns turns = new Turns();
+    private final Turns renewalTurns = new Turns();
     /** The Lock-Index of the last answer. */
     private final AtomicLong zoneIndex = new AtomicLong();
     /** The same for absolute paths, which may concern a group with another log. */
@@ -126,6 +128,10 @@ public final class Transport {
 
     public Zone zone() {
         return zone;
+    }
+
+    Turns turns(Request request) {
+        return request.is(Request.Kind.RENEWAL) ? renewalTurns : turns;
     }
 
     AtomicLong index(Request request) {
