@@ -220,7 +220,7 @@ final class Call {
     private Server nextAfterFailure(Server server, Outcome failure) throws InterruptedException {
         transport.context().log().debug(() -> request + " failed at " + server + ": " + failure.description());
         if (failure == Outcome.TIMEOUT) {
-            server.endpoint().reconnect();
+            server.endpoint().onTimeout(request.isWaitingClaim());
         }
         timeouts.onFailure(failure);
         directory.onFailure(server);

@@ -24,6 +24,8 @@ public final class Endpoint {
     private static final int PROBE_TIMEOUT_MILLIS = 900;
     private static final int USUAL_WAITS = 16;
     private static final int MAX_CONNECTING = 16;
+    /** A healthy server answers each waiting claim every 2 s. */
+    private static final long MAX_CROWD_SILENCE = 3 * SECOND;
 
     private final Address address;
     private final InetAddress ip;
@@ -38,6 +40,7 @@ public final class Endpoint {
     private volatile Route working;
     /** The port that is known to be right, or 0. */
     private volatile int httpPort;
+    private volatile long crowdServedUntil;
     private volatile boolean isClosed;
 
     Endpoint(Address address, InetAddress ip, Trust trust, Threads threads) {
@@ -51,6 +54,19 @@ public final class Endpoint {
     /** Gives later requests new connections: the idle ones may be broken too, and a balancer chooses only once. */
     public void reconnect() {
         pools.values().forEach(ConnectionPool::retire);
+    }
+
+    /**
+     * Reconnects, but not for a crowd of claims that still gets answers. Their server is only slow, and hundreds of
+     * handshakes would cause the next timeout.
+     */
+    public void onTimeout(boolean isOfWaitingClaim) {
+        boolean isCrowdServed = Time.now() < crowdServedUntil;
+        pools.forEach((route, pool) -> {
+            if (!isCrowdServed || !isOfWaitingClaim && !route.isOverflow()) {
+                pool.retire();
+            }
+        });
     }
 
     /** Closes the idle connections, and the others after their use. */
@@ -129,6 +145,8 @@ public final class Endpoint {
                 pool.retire();
             } else if (exchange.isLate()) {
                 reinstate(route, pool);
+            } else if (route.isOverflow()) {
+                crowdServedUntil = Time.now() + MAX_CROWD_SILENCE;
             }
             return response;
         } catch (IOException failure) {

@@ -59,6 +59,38 @@ class EndpointTest {
         }
     }
 
+    @Test
+    void aTimeoutLeavesTheConnectionsOfACrowdThatGetsAnswers() throws Exception {
+        Threads threads = new Threads();
+        Network network = new Network(new Trust(Optional.empty()), threads);
+        List<Socket> usual = new ArrayList<>();
+        try (ServerSocket slow = new ServerSocket(0, 100, InetAddress.getLoopbackAddress())) {
+            Address address = new Address("http", "127.0.0.1", slow.getLocalPort(), 0, "", false);
+            Endpoint endpoint = network.endpoint(address, slow.getInetAddress());
+            Message claim = new Message("GET", "/readyz", Map.of(), new byte[0], ApiKey.NONE, false, true);
+            while (usual.size() < 16) {
+                network.start(endpoint, claim);
+                usual.add(slow.accept());
+            }
+            Exchange further = network.start(endpoint, claim);
+            try (Socket peer = slow.accept()) {
+                readRequest(peer);
+                answer(peer);
+                further.response().get();
+                endpoint.onTimeout(false);
+                network.start(endpoint, claim);
+                readRequest(peer);
+            }
+            endpoint.close();
+        } finally {
+            network.close();
+            threads.close();
+            for (Socket socket : usual) {
+                socket.close();
+            }
+        }
+    }
+
     /** The peer finishes no handshake, so no claim is ever written. */
     @Test
     void waitingClaimsTakeTurnsToConnectAndOtherRequestsPassThem() throws Exception {
