@@ -31,6 +31,7 @@ mod lagging_server;
 mod late_requests;
 mod limits;
 mod manual;
+mod member_list;
 mod membership;
 mod metrics;
 mod operator_mistakes;

@@ -37,9 +37,11 @@ pub use cluster_mismatch::OtherClusterError;
 pub(crate) use cluster_mismatch::{
     check_group_standing, check_not_superseded, poll_for_successor_cluster, write_superseded_marker,
 };
+pub use listed_member::check_data_fits_member_list;
 pub use restore::rehearse_restore;
 
 mod cluster_mismatch;
+mod listed_member;
 mod moved_zones;
 mod restore;
 
@@ -334,14 +336,8 @@ async fn check_data_dir_owner(
     match &settings.origin {
         ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
         ClusterSource::Restore(_) => Err(StartError::RestoreNotEmpty(dir.clone())),
-        // A server that has replaced a listed member keeps its file, but has a later number.
-        ClusterSource::Listed(config)
-            if found.cluster == config.cluster()
-                && found.node > config.shared().highest_node_id() =>
-        {
-            Ok(found)
-        }
-        ClusterSource::Listed(config) | ClusterSource::Dev(config) => Ok(DirectoryOwner {
+        ClusterSource::Listed(_) => check_data_fits_member_list(settings).map(|()| found),
+        ClusterSource::Dev(config) => Ok(DirectoryOwner {
             cluster: config.cluster(),
             node: config.me(),
         }),

@@ -21,7 +21,7 @@ use std::pin::Pin;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
 use tenure_core::base::value_parsers::Address;
-use tenure_core::config::{Config, SharedConfig};
+use tenure_core::config::{Config, Member, SharedConfig};
 use tenure_core::groups::Superseded;
 use tenure_core::node::{self, Node, Secrets};
 use tenure_core::replica::durable_state::RecoveredState;
@@ -587,7 +587,11 @@ fn known_peer_addresses(settings: &Settings, newest: Option<&SharedConfig>) -> P
         .map_or(&[][..], Config::members);
     let known = newest.map_or(&[][..], SharedConfig::members);
     let mut contacts = PeerAddresses::default();
-    for member in listed.iter().chain(known) {
+    // A restore numbers the servers anew, so then the list adds only unknown addresses.
+    let cluster = settings.origin.listed_members().map(Config::cluster);
+    let is_restored = newest.is_some_and(|it| Some(it.cluster()) != cluster);
+    let is_useful = |one: &&Member| !is_restored || known.iter().all(|it| it.peer != one.peer);
+    for member in listed.iter().filter(is_useful).chain(known) {
         contacts.add(member.node, member.peer.clone());
     }
     contacts

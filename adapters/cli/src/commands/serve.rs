@@ -363,6 +363,7 @@ fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
         StartError::Key(_)
         | StartError::OldKey { .. }
         | StartError::WrongData(_)
+        | StartError::NotListed(_)
         | StartError::Config { .. }
         | StartError::NotEmpty { .. }
         | StartError::RestoreNotEmpty(_)

@@ -55,6 +55,12 @@ pub enum StartError {
     /// The data directory belongs to another server, or is mounted wrongly.
     #[error("{0}")]
     WrongData(DiskError),
+    /// The data directory is not that of the server which the list of members describes.
+    #[error(
+        "{0}: check `data`, `cluster` and `id` in the file. If this is the server's own data, replace `cluster`, `id` \
+         and `[members]` with `[listen]`"
+    )]
+    NotListed(DiskError),
     /// The data directory belongs to another cluster than the operator means.
     #[error(transparent)]
     OtherCluster(#[from] OtherClusterError),

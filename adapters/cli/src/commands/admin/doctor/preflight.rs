@@ -57,8 +57,14 @@ fn invalid_file_error(file: &Path, cause: String) -> Check {
         .with_fix("correct it: docs/reference/configuration.md explains each setting")
 }
 
-/// Why a server would refuse these addresses, or the files of its certificates or webhook.
+/// Why a server would refuse its list of members, its addresses, or the files of its certificates or webhook.
 async fn find_start_error(settings: &Settings) -> Option<String> {
+    // `data_dir::run_checks` reports data that is unreadable or in use.
+    if let Err(error @ StartError::NotListed(_)) =
+        tenure_server::check_data_fits_member_list(settings)
+    {
+        return Some(error.to_string());
+    }
     match Server::check_listener_settings(settings).await {
         // `check_listen_addresses` reports a host name that does not resolve.
         Ok(()) | Err(StartError::Listen { .. }) => {}
