@@ -120,6 +120,36 @@ impl Shell {
         self.servers.push(server);
     }
 
+    /// Kills all servers that run, and starts them with their files, without the options of a first start.
+    fn restart_servers(&mut self) {
+        self.servers.retain_mut(|server| !server.has_exited());
+        self.wait_for_leaders();
+        let mut commands = Vec::new();
+        for server in &self.servers {
+            let line =
+                fs::read_to_string(format!("/proc/{}/cmdline", server.id())).expect("it runs");
+            let words = Vec::from_iter(line.split('\0'));
+            let lasting = words
+                .windows(2)
+                .filter(|it| ["--config", "--data", "--listen"].contains(&it[0]));
+            let mut command = self.command("exec tenure serve \"$@\"");
+            command.arg("sh").args(lasting.flatten());
+            commands.push(command);
+        }
+        self.servers.clear();
+        self.servers.extend(commands.iter_mut().map(Process::start));
+        self.wait_for_leaders();
+    }
+
+    fn wait_for_leaders(&self) {
+        for server in &self.servers {
+            server.wait_for_line(TIMEOUT, "a leader", |line| {
+                (line.contains("this server leads") || line.contains("this server follows"))
+                    .then_some(())
+            });
+        }
+    }
+
     /// Repeats a command until it ends as the line after it shows, because servers may still be
     /// starting. Returns its standard output.
     fn run(&self, line: &str, next: &str) -> String {
@@ -280,6 +310,8 @@ fn the_line_that_replace_prints_starts_the_successor() {
             shell.servers.pop();
             let line = shell.run("tenure member replace 4 --root 1.toml", "");
             shell.serve(&line.replace("DIR", "d4").replace("HOST", "10.0.0.4"));
+            votes(&shell, 5);
+            shell.restart_servers();
             votes(&shell, 5);
         },
     );

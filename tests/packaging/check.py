@@ -645,6 +645,7 @@ def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
     settle(pods)
     members = f"tenure member ls -o json {ROOT}"
     until("all three vote", lambda: has_three_voters(pods.pods[PODS[0]].ask(members)))
+    restart(pods, PODS, signal.SIGKILL)
     assert pods.pods.pop(PODS[0]).stop(signal.SIGTERM) == 0
     pods.publish()
     pods.pods[PODS[2]].ask(f"{client} release deploy/prod --token {token}")

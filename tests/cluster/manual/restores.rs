@@ -75,7 +75,8 @@ impl Shell {
         holder
     }
 
-    /// A rival at `host` gets the lock only after the holder has stopped, and the freeze was ended.
+    /// A rival at `host` gets the lock only after the holder has stopped, and the freeze was ended. It
+    /// keeps the lock when all servers restart.
     fn assert_one_holder(&mut self, mut holder: Process, zone: &str, host: &str) {
         let place = format!("--zone {zone} --endpoints {host}:7601");
         self.run(&format!("AS_CLIENT ls {place}"), "");
@@ -86,6 +87,8 @@ impl Shell {
         holder.kill();
         self.run_block(END_FREEZE);
         self.run(&rival, "");
+        self.restart_servers();
+        self.run(&format!("AS_CLIENT ls {place} | grep deploy"), "");
     }
 }
 

@@ -51,6 +51,12 @@ impl Machines {
         let folder = self.shell.folder.path().join(machine);
         let once = fs::read_to_string(folder.join("tenure.once")).expect("a step wrote it");
         let options = once.trim().strip_prefix("ONCE=").expect("it sets ONCE");
+        self.start_unit(machine, options);
+        self.wait_until_ready(machine);
+        fs::remove_file(folder.join("tenure.once")).expect("it is there");
+    }
+
+    fn start_unit(&mut self, machine: &str, options: &str) {
         let unit = read("adapters/packaging/debian/tenure.service");
         let line = unit
             .lines()
@@ -59,10 +65,22 @@ impl Machines {
             localize_paths(machine, line.expect("it starts a server")).replace("$ONCE", options);
         let server = Process::start(&mut self.shell.command(&format!("exec {line}")));
         self.services.insert(machine.to_owned(), server);
+    }
+
+    fn wait_until_ready(&self, machine: &str) {
         let address = format!("$(sed -n 's/^http = \"\\(.*\\)\"/\\1/p' {machine}/tenure.toml)");
         let is_ready = format!("curl -sf --noproxy '*' http://{address}/readyz");
         self.shell.run(&is_ready, "");
-        fs::remove_file(folder.join("tenure.once")).expect("it is there");
+    }
+
+    fn restart_all(&mut self) {
+        let running = Vec::from_iter(std::mem::take(&mut self.services).into_keys());
+        for machine in &running {
+            self.start_unit(machine, "");
+        }
+        for machine in &running {
+            self.wait_until_ready(machine);
+        }
     }
 
     /// Returns the command's output.
@@ -126,6 +144,7 @@ fn the_tutorial_builds_and_repairs_a_cluster() {
             machines.run_block(block);
         }
         let at_successor = "tenure acquire deploy/prod --endpoints 10.0.0.4:7601";
+        machines.restart_all();
         machines.type_as_user(at_successor);
     });
 }
