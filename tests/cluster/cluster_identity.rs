@@ -76,6 +76,30 @@ fn a_server_with_data_refuses_the_invitation_of_another_cluster() {
 }
 
 #[test]
+fn a_trial_server_does_not_ignore_its_invitation_while_the_cluster_is_down() {
+    let (mut trial, mut cluster) = (Members::bootstrap(1), Members::bootstrap(1));
+    let invitation = cluster.run_member_command(&["invite"], &[]);
+    cluster.kill(1);
+    trial.kill(1);
+    let join = format!(
+        "[join]\naddresses = [\"{}\"]\ntoken_file = \"1.token\"\n",
+        cluster.http(1)
+    );
+    fs::write(trial.config_file(1), trial.listen_config(1) + &join).expect("it can be written");
+    fs::write(trial.token_file(1), invitation).expect("it can be written");
+    assert_start_refused(&mut trial, 1, "that this server founded alone");
+
+    // Without an invitation, it may be a first server with the same file as the later ones.
+    fs::remove_file(trial.token_file(1)).expect("it exists");
+    trial.start_all();
+    cluster.start_all();
+    for warning in ["this server joins no cluster", "has another cluster"] {
+        let is_it = |line: &str| line.contains(warning).then_some(());
+        trial.process(1).wait_for_line(PATIENCE, warning, is_it);
+    }
+}
+
+#[test]
 fn an_old_server_stops_when_the_restored_cluster_answers_at_its_address_to_join() {
     let (mut old, mut restored) = old_and_restored();
     old.kill(2);

@@ -343,6 +343,7 @@ async fn check_data_dir_owner(
         }),
         ClusterSource::Join(how) => {
             cluster_mismatch::check_join_target_cluster((dir, found.cluster), how, dialer).await?;
+            cluster_mismatch::check_not_founded_alone(settings, how)?;
             Ok(found)
         }
         ClusterSource::FromDataDir => Ok(found),

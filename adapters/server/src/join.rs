@@ -148,7 +148,10 @@ pub(crate) async fn join(
 
 /// Whether this is an invitation that ends with the ID of the cluster's authority. Without TLS all its
 /// digits are random.
-fn is_from_cluster_with_tls(secret: &str, secrets: &Secrets) -> Result<bool, IssueError> {
+pub(crate) fn is_from_cluster_with_tls(
+    secret: &str,
+    secrets: &Secrets,
+) -> Result<bool, IssueError> {
     let ids = Authorities::from_secrets(secrets)?.ids();
     Ok(ids.iter().any(|id| secret.ends_with(&id.to_string())))
 }

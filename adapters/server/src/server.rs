@@ -368,10 +368,13 @@ fn spawn_member_discovery(
     is_new: bool,
 ) {
     if let ClusterSource::Join(Join { addresses, .. }) = &settings.origin {
+        // The founders of a group have joined at its home, which is another cluster.
+        let home = members_file::load_config(&settings.data).filter(|it| it.directory().is_home());
         for name in addresses.iter().filter(|_| !is_new) {
             let at = (dialer.clone(), name.clone());
             drop(spawn(first_start::poll_for_successor_cluster(
                 at,
+                home.as_ref().map(SharedConfig::cluster),
                 finder.clone(),
                 status.clone(),
             )));

@@ -2,7 +2,9 @@
 
 use crate::data_dir::members_file;
 use crate::data_dir::small_files;
-use crate::settings::Join;
+use crate::join;
+use crate::settings::{Join, JoinCredential, Settings};
+use crate::token_key;
 use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -60,6 +62,13 @@ pub enum OtherClusterError {
          the same cluster, the token key here is older than that of the other servers: copy their newest file"
     )]
     OtherKey(PathBuf, String),
+    /// The server is to join a cluster, but has founded one of its own, as for a trial.
+    #[error(
+        "{0} has the data of a cluster that this server founded alone: to join another one, save the data with \
+         `tenure snapshot save FILE --data DIR`, and empty the directory. To stay in the present cluster, start \
+         without the invitation"
+    )]
+    FoundedAlone(PathBuf),
 }
 
 /// Records what replaces the cluster of `dir`, so that no restart serves its data.
@@ -144,6 +153,48 @@ pub(super) async fn check_join_target_cluster(
     }
 }
 
+/// Refuses an invitation for a server whose cluster never had another member, and expects none. This needs
+/// no answer from another server. The first server of a cluster may have the same `[join]` as the others,
+/// so it starts unless its address or the invitation shows that another cluster is meant.
+pub(super) fn check_not_founded_alone(
+    settings: &Settings,
+    how: &Join,
+) -> Result<(), OtherClusterError> {
+    let is_alone = |it: &SharedConfig| {
+        it.highest_node_id() == super::FOUNDER
+            && it.invites().is_empty()
+            && it.directory().is_home()
+    };
+    let Some(known) = members_file::load_config(&settings.data).filter(is_alone) else {
+        return Ok(());
+    };
+    let has_moved = known
+        .members()
+        .iter()
+        .all(|it| it.peer != settings.member.peer);
+    let is_foreign = |secret: &str| {
+        let secrets = token_key::load(&settings.token_key);
+        has_moved
+            || secrets
+                .is_ok_and(|it| matches!(join::is_from_cluster_with_tls(secret, &it), Ok(false)))
+    };
+    let means_another = match &how.proof {
+        Some(JoinCredential::Invitation(invitation)) => is_foreign(invitation.digits()),
+        Some(JoinCredential::TokenFile(file)) => {
+            join::read_invitation(file).is_ok_and(|it| is_foreign(&it))
+        }
+        Some(JoinCredential::Id(id)) => has_moved && *id != super::FOUNDER,
+        None => false,
+    };
+    if means_another {
+        return Err(OtherClusterError::FoundedAlone(settings.data.clone()));
+    }
+    tracing::warn!(
+        "this server joins no cluster: it has the data of one that it founded alone, and serves that"
+    );
+    Ok(())
+}
+
 /// The answer that forbids the start, if any. An address that has gone to another cluster does no harm
 /// while another one leads to the `own` cluster.
 fn find_conflicting_cluster(
@@ -160,15 +211,23 @@ fn find_conflicting_cluster(
 }
 
 /// Asks at an address to join until a server there names its cluster, which may replace this one.
-/// That server may have been down at this one's start. Runs at most until this server stops.
+/// That server may have been down at this one's start. Runs at most until this server stops. It
+/// warns of an answer that is not from the `expected` cluster.
 pub(crate) async fn poll_for_successor_cluster(
     (dialer, name): (Dialer, String),
+    expected: Option<ClusterId>,
     finder: DiscoveryHandle,
     status: watch::Receiver<Status>,
 ) {
     while status.has_changed().is_ok() {
         let answers = probe_cluster_ids(dialer.clone(), name.clone()).await;
         for found in &answers {
+            if expected.is_some_and(|it| *found != ClusterProbe::Cluster(it)) {
+                tracing::warn!(
+                    "{name}, an address to join, has another cluster or token key than this server, so both may grant \
+                     the same lock: stop the server that has the wrong data, or correct the address"
+                );
+            }
             if let ClusterProbe::Cluster(cluster) = found {
                 finder.on_cluster_found(*cluster).await;
             }
