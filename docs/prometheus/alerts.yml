@@ -189,11 +189,11 @@ groups:
           summary: "{{ $labels.instance }} serves clients without an API key, unlike other servers"
           description: "Restart it with --require-keys, or move it to an address with TLS."
       - alert: TenureTokenKeysDiffer
-        expr: count by (job) (count by (job, id) (tenure_token_key_info)) > 1
+        expr: count by (job) (count by (job, id) (tenure_token_key_info)) > 1 or max by (job) (tenure_token_key_file_refused) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "The servers of {{ $labels.job }} have different token keys"
+          summary: "The servers of {{ $labels.job }} have different token keys, in use or in their files"
           description: "`tenure doctor` names the servers that need the newest file."
       - alert: TenureRotationUnfinished
         expr: count by (job) (tenure_token_key_info{rotation!="none"}) > 0

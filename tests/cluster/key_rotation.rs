@@ -289,3 +289,40 @@ fn a_server_that_missed_a_rotation_says_what_to_do() {
     std::fs::write(&key, newest).expect("there is room");
     cluster.start_last("connected");
 }
+
+#[test]
+fn no_earlier_file_brings_a_dropped_key_back() {
+    let mut cluster = Cluster::start(1);
+    let (key, mut earlier) = (cluster.key(), Vec::new());
+    for (step, logged) in [
+        ("--add", TWO_KEYS),
+        ("--swap", TWO_KEYS),
+        ("--drop", ONE_KEY),
+    ] {
+        earlier.push(std::fs::read(&key).expect("it is there"));
+        cluster.step(&[step], logged);
+    }
+    let newest = std::fs::read(&key).expect("it is there");
+    let admin = cluster.api_key(&["user", "add", "ann", "--admin"]);
+    for (file, is_refused) in [(&earlier[0], true), (&newest, false)] {
+        std::fs::write(&key, file).expect("there is room");
+        wait_until("doctor tells the state of the file", || {
+            let found = cluster
+                .tenure(&["doctor"])
+                .env("TENURE_API_KEY", &admin)
+                .output();
+            output_text(&found.expect("it runs")).contains("refuses its token key file")
+                == is_refused
+        });
+    }
+    cluster.kill_last();
+    for file in earlier {
+        std::fs::write(&key, file).expect("there is room");
+        let mut server = cluster.serve(1);
+        assert_eq!(server.wait_for_exit(PATIENCE).code(), Some(78));
+        assert!(server.output().contains("a rotation has dropped"));
+    }
+    std::fs::write(&key, newest).expect("there is room");
+    let leads = |line: &str| line.contains("this server leads").then_some(());
+    cluster.serve(1).wait_for_line(PATIENCE, "its start", leads);
+}

@@ -298,3 +298,33 @@ fn a_server_that_starts_with_its_line_to_join_names_its_lost_token_key() {
     assert_eq!(code, Some(78), "{output}");
     assert!(output.contains("token.key does not exist"), "{output}");
 }
+
+#[test]
+fn a_token_key_that_was_dropped_between_two_starts_stays_dropped() {
+    let mut server = bootstrapped_server();
+    let [key, list] = ["token.key", "dropped-keys"].map(|name| server.data(1).join(name));
+    let old = fs::read_to_string(&key).expect("it is there");
+    let (new, wrong) = ("12".repeat(32), "34".repeat(32));
+    let added = format!("{old}{new} new");
+    // Neither a wrong file nor an abandoned rotation drops a key.
+    for text in [&added, &wrong, &old, &added, &new] {
+        server.kill(1);
+        fs::write(&key, text).expect("there is room");
+        start(&mut server, &[]).expect("it starts");
+    }
+    server.kill(1);
+    fs::write(&key, old).expect("there is room");
+    for reason in ["a rotation has dropped", "it is damaged"] {
+        let (code, output) = start(&mut server, &[]).expect_err("it is refused");
+        assert!(code == Some(78) && output.contains(reason), "{output}");
+        let mut doctor = Command::new(tenure());
+        doctor
+            .args(["doctor", "--config"])
+            .arg(server.config_file(1));
+        let found = doctor.output().expect("it runs").stdout;
+        assert!(String::from_utf8_lossy(&found).contains("a server can't start with"));
+        fs::write(&list, "").expect("there is room");
+    }
+    fs::remove_file(list).expect("it is there");
+    start(&mut server, &[]).expect("the advice works");
+}

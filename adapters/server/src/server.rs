@@ -107,7 +107,7 @@ impl Server {
         let (listening, early, owner) = first_start(settings, listening, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
         let (disk, keeper, recovered, restored) = open::open_data_dir(settings, owner, seed)?;
-        let secrets = token_key::load(&settings.token_key)?;
+        let secrets = token_key::load_for_start(settings)?;
         let (listening, security) = listening.with_certificate(early, &secrets, settings)?;
 
         let ((sender, inbox), genesis) = (NodeSender::new(), stored_genesis(&disk, settings)?);

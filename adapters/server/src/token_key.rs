@@ -25,6 +25,9 @@ use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 use tenure_rt::tls::is_other_cluster_error;
 
+pub use dropped_keys::check_not_dropped;
+
+mod dropped_keys;
 pub(crate) mod live_rotation;
 pub(crate) mod peer_comparison;
 
@@ -51,6 +54,15 @@ pub enum TokenKeyError {
     /// Another step of the rotation is next. The text says what the file has, and what to do.
     #[error("token key {0} has {1}")]
     WrongStep(PathBuf, &'static str),
+    /// The file has a key that is in this list of dropped keys.
+    #[error(
+        "the token key file has a key that a rotation has dropped: put the newest file back, also in any tool that \
+         writes it. To accept the dropped key and its API keys again, delete {0}"
+    )]
+    Dropped(PathBuf),
+    /// That list is unreadable.
+    #[error("{0} can't be read: {1}. Check that the token key file is the newest, and delete {0}")]
+    DroppedList(PathBuf, io::Error),
 }
 
 /// For `map_err` after a system call for the key in `path`.
@@ -93,6 +105,14 @@ pub fn load(key: &TokenKeyLocation) -> Result<Secrets, TokenKeyError> {
         path if is_missing(path) => Err(TokenKeyError::Missing(path.to_owned())),
         path => read(path),
     }
+}
+
+/// Reads the token key of a server that starts with its data.
+pub(crate) fn load_for_start(settings: &Settings) -> Result<Secrets, TokenKeyError> {
+    let secrets = load(&settings.token_key)?;
+    check_not_dropped(&settings.data, &secrets)?;
+    dropped_keys::record_keys_in_use(&settings.data, &secrets);
+    Ok(secrets)
 }
 
 /// Whether there is no such file. A folder that this user may not enter does not count as empty.

@@ -89,6 +89,8 @@ documents! {
         history_gaps?: u64 = numbers.labeled_value("tenure_history_gaps", "copying"),
         /// The ID of its token key. Servers with the same key have the same ID.
         token_key: String = keyring.key_ids(),
+        /// Its token key file is unreadable, older than the key in use, or unrelated to it.
+        token_key_file_refused?: bool = keyring.is_file_refused,
         /// The last step of a rotation of the token key. `added`: the new key is accepted. `swapped`: the
         /// new key signs. Present only during a rotation.
         rotation?: Option<String> = keyring.last_rotation_step().map(str::to_owned),

@@ -36,6 +36,8 @@ pub struct Keyring {
     pub old_token_count: Option<usize>,
     /// Some of the locks among them.
     pub old_token_locks: Arc<[String]>,
+    /// Whether the file of the token key is unreadable, or has keys that the server does not take.
+    pub is_file_refused: bool,
     /// The role of the second token key, if there is one.
     second_key_role: Option<SecondKeyRole>,
     /// The keys of receipts, one for each token key. The first one signs.
@@ -51,6 +53,7 @@ impl Keyring {
             cluster,
             old_token_count: None,
             old_token_locks: Arc::default(),
+            is_file_refused: false,
             second_key_role: secrets.second_key_role(),
             receipt_signers: receipt_signers(secrets),
         }

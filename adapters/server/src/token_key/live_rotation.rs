@@ -4,6 +4,7 @@
 use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
+use crate::token_key::dropped_keys::record_keys_in_use;
 use crate::token_key::peer_comparison::{fetch_peer_key_ids, has_common_key};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,12 +16,13 @@ use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_host::{LogInstant, NodeSender, PublishedConfig, Replies, Stopped};
 use tenure_http::{Keyring, SharedKeyring};
-use tenure_rt::clock;
 use tenure_rt::sync::{oneshot, watch};
+use tenure_rt::{clock, run_blocking};
 
 /// The token keys that this server uses, and everything that depends on them.
 pub(crate) struct KeyRotation {
     file: PathBuf,
+    data: PathBuf,
     secrets: Secrets,
     security: ServerTls,
     config: PublishedConfig,
@@ -50,6 +52,7 @@ impl KeyRotation {
         let (keyring, keyrings) = watch::channel(security.build_keyring(secrets, false));
         let rotation = Self {
             file: settings.token_key.path().to_owned(),
+            data: settings.data.clone(),
             secrets: secrets.clone(),
             security: security.clone(),
             config: config.clone(),
@@ -86,6 +89,9 @@ impl KeyRotation {
         if !complaint.is_empty() && complaint != self.last_problem {
             tracing::warn!("{complaint}");
         }
+        let is_refused = !complaint.is_empty() && self.last_read.as_ref() != Some(&self.secrets);
+        self.keyring
+            .send_modify(|it| it.is_file_refused = is_refused);
         self.last_problem = complaint;
         self.count_old_key_uses().await
     }
@@ -118,6 +124,9 @@ impl KeyRotation {
         self.sender
             .rotate_secrets(next.clone(), authorities)
             .await?;
+        let (data, used) = (self.data.clone(), next.clone());
+        // This fails only after a panic, which is reported.
+        drop(run_blocking(move || record_keys_in_use(&data, &used)).await);
         let keyring = self.security.build_keyring(&next, false);
         match next.second_key_role() {
             None => tracing::info!(key = keyring.key_ids(), "one token key is used"),

@@ -321,6 +321,11 @@ fn token_keys_differ(alert: Alert) {
     groups.add_member("observer");
     rotate_at_home(&mut groups, "--add");
     alert.assert_reported_to(&bearer, &groups, 0..2);
+
+    // A single server differs from its own file.
+    let groups = Groups::home_only(&["--look-every", "50ms"]);
+    fs::write(groups.data(HOME).join("token.key"), "12".repeat(32)).expect("there is room");
+    alert.assert_reported(&groups, 0..1);
 }
 
 fn rotation_unfinished(alert: Alert) {

@@ -101,6 +101,12 @@ impl Scrape {
         let step = keyring.last_rotation_step().unwrap_or("none");
         info.with_label_values(&[keyring.key_ids().as_str(), step])
             .set(1.0);
+        let help = "Whether the token key file is unreadable, older than the key in use, or unrelated to it.";
+        self.gauge(
+            "tenure_token_key_file_refused",
+            help,
+            keyring.is_file_refused,
+        );
         let help = "Whether this server uses TLS, and requires API keys.";
         self.gauge("tenure_requires_keys", help, keyring.cluster.is_some());
         let now = state.config.agreed_time();

@@ -106,6 +106,13 @@ fn check_token_key(at: &TokenKeyLocation, data: &Path) -> Check {
                 .with_fix(format!("copy it from another member; for a new cluster, create one with `tenure token-key {}`", shell_quote::quote(&name)));
         }
     };
+    if let Err(error) = token_key::check_not_dropped(data, &key)
+        && !is_first_start(data)
+    {
+        return Check::error(group, format!("a server can't start with {name}"))
+            .with_cause(error.to_string())
+            .with_fix("copy the newest file from another member");
+    }
     let is_weak = |key: [u8; 32]| key.iter().all(|byte| *byte == key[0]);
     if key.per_key().any(|one| is_weak(one.token_key())) {
         return Check::error(group, format!("{name} does not contain a random key"))

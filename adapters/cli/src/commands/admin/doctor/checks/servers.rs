@@ -25,6 +25,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     );
     checks.extend(check_program_versions(servers));
     checks.extend(token_keys::run_checks(servers));
+    checks.extend(token_keys::check_key_files(servers));
     checks.extend(check_slow_event_loops(found));
     let drains = found.config.members.iter().filter(|member| member.drains);
     checks.extend(drains.map(|member| drained_server_warning(member.id)));

@@ -111,3 +111,17 @@ fn check_differing_token_keys(servers: &ClusterState) -> Vec<Check> {
     };
     groups.into_iter().flatten().map(check).collect()
 }
+
+/// Finds the servers that would not have their present token key after a restart.
+pub(super) fn check_key_files(servers: &ClusterState) -> Vec<Check> {
+    let refusing = servers
+        .up_servers()
+        .filter(|(_, status)| status.token_key_file_refused);
+    let check = |(id, _)| {
+        alerts::TOKEN_KEYS_DIFFER
+            .error(format!("server {id} refuses its token key file"))
+            .with_cause("the file is unreadable, or has other keys than those in use: its log says which")
+            .with_fix("put the newest file there, also in any tool that writes it; if it is the newest, restart the server")
+    };
+    refusing.map(check).collect()
+}
