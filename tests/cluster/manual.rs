@@ -3,6 +3,7 @@
 mod client_errors;
 mod first_lock;
 mod restores;
+mod root_access;
 mod tutorial;
 
 use std::collections::BTreeSet;

@@ -8,4 +8,5 @@ pub(crate) mod lock_loss_reason;
 pub(crate) mod native_client;
 pub(crate) mod notes;
 pub(crate) mod probe;
+pub(crate) mod root_check;
 pub(crate) mod saved_login;

@@ -42,6 +42,7 @@ fn main() -> ExitCode {
             output::suggested_commands::remember_flags(&typed, Cli::command);
             if !words.run.attached {
                 ambiguous_arguments::check("lock", &matches)?;
+                connect::root_check::check_local_endpoints()?;
             }
             run(CliCommand::Lock(words))
         });
@@ -80,6 +81,11 @@ fn main() -> ExitCode {
         output::suggested_commands::remember_flags(&typed, Cli::command);
         if let Some((command, matches)) = words.subcommand() {
             ambiguous_arguments::check(command, matches)?;
+            // `doctor` reports another cluster itself, and a keeper relies on its wrapper.
+            let is_keeper = matches!(matches.try_get_one::<bool>("attached"), Ok(Some(true)));
+            if command != "doctor" && !is_keeper {
+                connect::root_check::check_local_endpoints()?;
+            }
         }
         if matches!(cli.command, CliCommand::Serve(_)) {
             signals::nonfatal_server_signals::install_handlers()?;

@@ -6,6 +6,7 @@ use crate::settings::{Settings, SettingsError, TokenKeyLocation};
 use crate::token_key::{self, TokenKeyError};
 use std::path::{Path, PathBuf};
 use tenure_core::base::ids::ClusterId;
+use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{Member, SharedConfig};
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{Authorities, Connector, IssueError, LocalCertificate};
@@ -75,20 +76,26 @@ impl RootAccess {
         let known = last_known_config(&data);
         let is_unknown = known.is_none() && own.is_none();
         let is_denied = |folder: &PathBuf| members_file::is_access_denied(folder);
+        let members = known.as_ref().map_or(&[][..], SharedConfig::members);
+        let members = add_local_addresses(members.to_vec(), own);
+        let on_loopback = match !members.is_empty() && members.iter().all(is_known_to_use_tls) {
+            true => OnLoopback::Tls,
+            false => OnLoopback::Either,
+        };
         Ok(Self {
             are_members_denied: is_unknown && candidate_data_dirs(&data).iter().any(is_denied),
             cluster: known.as_ref().map(SharedConfig::home_cluster),
-            dialer: Dialer::with(Connector::for_local_cluster(&root), OnLoopback::Either),
+            dialer: Dialer::with(Connector::for_local_cluster(&root), on_loopback),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
-            members: add_local_addresses(
-                known
-                    .as_ref()
-                    .map_or(&[][..], SharedConfig::members)
-                    .to_vec(),
-                own,
-            ),
+            members,
         })
     }
+}
+
+/// A host name proves nothing, because it may resolve to loopback.
+fn is_known_to_use_tls(member: &Member) -> bool {
+    let ip = Address::parse(&member.peer).ok().and_then(|it| it.ip());
+    ip.is_some_and(|ip| !ip.to_canonical().is_loopback())
 }
 
 /// Adds the addresses in a server's file, which are newer than the known ones after it has moved.

@@ -305,7 +305,7 @@ impl Settings {
             }
         });
         let me = NodeId::new(id.into());
-        let config = Config::new(cluster_id_from_name("dev"), me, members.collect());
+        let config = Config::new(dev_cluster_id(), me, members.collect());
         let own = || TokenKeyLocation::in_data_dir(data);
         let shared = |path: &Path| TokenKeyLocation::Shared(path.to_owned());
         let config = config.expect("one to nine members, and this is one of them");
@@ -559,6 +559,11 @@ pub fn resolve_path(folder: &Path, written: &Path) -> Result<PathBuf, PathError>
         Err(error) if !path.exists() => Err(error),
         Ok(()) | Err(_) => Ok(path),
     }
+}
+
+/// The ID that all development clusters have.
+pub fn dev_cluster_id() -> ClusterId {
+    cluster_id_from_name("dev")
 }
 
 /// Computes the ID of a cluster from its name, since people would make mistakes when they copy 32

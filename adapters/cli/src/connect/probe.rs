@@ -176,7 +176,7 @@ pub(crate) async fn is_native_port(dialer: &Dialer, address: &str) -> bool {
 }
 
 /// How a server begins a connection.
-enum Greeting {
+pub(super) enum Greeting {
     /// With a hello that names its cluster.
     Hello(ClusterId),
     /// It expects TLS, and this client has none.
@@ -189,7 +189,7 @@ enum Greeting {
 
 /// Sends the probe, and reads the first answer. A native port sends its hello, or a TLS alert if it
 /// expects TLS.
-async fn read_greeting(mut stream: Stream) -> Greeting {
+pub(super) async fn read_greeting(mut stream: Stream) -> Greeting {
     const ALERT: u8 = 21; // RFC 8446, section 5.1
     let is_plain = stream.peer_identity().user() == AuthenticatedUser::Local;
     let greeting = async {
