@@ -142,7 +142,7 @@ fn init_credentials(
         }
         done => done?,
     }
-    connect::credentials::warn_of_empty_zone(zone.ok().flatten().map(String::as_str));
+    connect::credentials::warn_of_unexpected_zone(zone.ok().flatten().map(String::as_str));
     Ok(())
 }
 

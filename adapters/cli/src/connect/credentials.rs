@@ -177,12 +177,21 @@ pub(crate) fn settings() -> &'static ClientSettings {
     CREDENTIALS.get().map_or(&NONE, |access| &access.settings)
 }
 
-/// Tells which zone of the settings `--zone ''` sets aside. `given` is the value of that argument.
-pub(crate) fn warn_of_empty_zone(given: Option<&str>) {
-    let unused = settings().zone().filter(|zone| *zone != "default");
-    if let Some(unused) = unused.filter(|_| given.is_some_and(crate::args::is_empty_zone_option)) {
+/// Tells which zone of the settings `--zone ''` sets aside, or `--root` takes from a file, which version
+/// 0.3 does not read. `given` is the value of `--zone`.
+pub(crate) fn warn_of_unexpected_zone(given: Option<&str>) {
+    let Some(zone) = settings().zone().filter(|zone| *zone != "default") else {
+        return;
+    };
+    let file = settings().zone_origin().and_then(Origin::file);
+    if given.is_some_and(crate::args::is_empty_zone_option) {
         notes::warn_once(&format!(
-            "an empty --zone means the zone default, not {unused}: name a zone, or leave the option out"
+            "an empty --zone means the zone default, not {zone}: name a zone, or leave the option out"
+        ));
+    } else if let Some(file) = file.filter(|_| is_root_operator()) {
+        notes::warn_once(&format!(
+            "--root takes the zone {zone} from {}. Set --zone or TENURE_ZONE to choose the zone",
+            file.display()
         ));
     }
 }

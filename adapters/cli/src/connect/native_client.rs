@@ -29,7 +29,7 @@ impl ServiceArgs {
             &EndpointList::flatten(&self.endpoints),
             self.given_zone().is_some(),
         )?;
-        credentials::warn_of_empty_zone(self.zone.as_deref());
+        credentials::warn_of_unexpected_zone(self.zone.as_deref());
         Ok(())
     }
 

@@ -166,3 +166,21 @@ fn a_closed_home_gets_a_warning_and_a_closed_folder_in_it_is_an_error() {
         assert!(text.contains("home/.config/tenure/client.toml"), "{text}");
     }
 }
+
+#[test]
+fn an_operator_is_told_once_of_a_zone_from_the_file() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    write_settings(here, "zone = 'prod'");
+    for (line, count) in [
+        ("zone add prod", 0),
+        ("lock a -- true", 1),
+        ("user add ci --allow 'lock a'", 1),
+        ("lock a --zone prod -- true", 0),
+        ("ls --zone ''", 0),
+    ] {
+        let output = succeeds(here, &format!("{WITH_FILE} tenure {ROOT} {line} 2>&1"));
+        let notices = output.matches("takes the zone prod from client.toml");
+        assert_eq!(notices.count(), count, "{line}: {output}");
+    }
+}
