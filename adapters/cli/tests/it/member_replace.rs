@@ -199,3 +199,17 @@ fn token_key_takes_no_verb_for_a_file_and_says_what_it_creates() {
     assert!(!here.join("ls").exists());
     assert!(succeeds(here, "tenure token-key ./ls 2>&1").contains("token key in ./ls"));
 }
+
+#[test]
+fn the_address_of_another_member_causes_a_warning() {
+    let (members, changed, flag) = start_three();
+    let other = changed % 3 + 1;
+    for (owner, warns) in [(other, true), (changed, false)] {
+        let line = format!(
+            "tenure member set {changed} client={} {flag} 2>&1",
+            members.client(owner)
+        );
+        let output = succeeds(members.path(), &line);
+        assert_eq!(output.contains("also has the address"), warns, "{output}");
+    }
+}

@@ -3,6 +3,7 @@
 //! No such request changes the voters at once. A new member first learns what the others have, and
 //! votes from a later epoch on (`docs/internals/consensus.md`).
 
+use crate::context::field_warnings::add_warnings;
 use crate::context::{Context, answer_to_problem};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::hex::to_hex;
@@ -133,12 +134,30 @@ pub(crate) async fn change_addresses(
     let node = member_id_in_path(&context)?;
     let by = fields.by;
     let addresses = [fields.peer, fields.client, fields.http, fields.location];
+    let mut warnings = Vec::new();
     let change = |shared: &SharedConfig| {
         let mut member = find_member(shared, node)?.clone();
         set_addresses(&mut member, addresses.clone());
+        warnings = used_address_warnings(shared, &member);
         Ok(Change::Member(member))
     };
-    context.change_and_respond(by, change).await
+    let response = context.change_and_respond(by, change).await;
+    add_warnings(response, warnings).await
+}
+
+/// These are no errors, because two servers swap their addresses in two changes.
+fn used_address_warnings(shared: &SharedConfig, changed: &Member) -> Vec<String> {
+    let others = shared.members().iter();
+    let others = others.filter(|it| it.node != changed.node && it.next != Some(PlannedRole::Leave));
+    let warning = |other: &Member| {
+        let (id, used) = (other.node, [&other.peer, &other.client, &other.http]);
+        let mut own = [&changed.peer, &changed.client, &changed.http].into_iter();
+        let address = own.find(|it| !it.is_empty() && used.contains(it))?;
+        Some(format!(
+            "member {id} also has the address {address}: give one of them other addresses"
+        ))
+    };
+    others.filter_map(warning).collect()
 }
 
 /// Creates a secret with which one server may join.
