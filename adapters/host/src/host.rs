@@ -178,6 +178,8 @@ pub struct Host<N, L: Log, P> {
     level_to_store: Option<Level>,
     /// The level of the machine that was logged last.
     logged_level: Option<Level>,
+    /// The last slot that the log had at the start, until that is applied.
+    replays_upto: Option<Slot>,
     /// Whether a truncation has the superblock.
     truncating: bool,
     /// The truncation that follows.
@@ -218,6 +220,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let metrics = options.metrics;
         Self {
             me: options.me,
+            replays_upto: node.view().map(|view| view.accepted.max(view.decided)),
             node,
             snapshots: SnapshotThread::unstarted(),
             history: None,
@@ -381,6 +384,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             if let Some(publisher) = &self.publisher {
                 publisher.set_time(view.time);
             }
+            self.replays_upto.take_if(|last| *last <= view.applied);
             event_reporting::log_machine_level(&mut self.logged_level, &view);
             let ends = &self.metrics.api_key_expiry;
             let soon = &self.metrics.api_keys_expiring;

@@ -3,9 +3,11 @@
 use crate::commands::{Service, read, start_locked, token_of, wait_until};
 use crate::limits::words;
 use crate::runner::{RunningProcess, assert_fails};
+use crate::suggested_commands::succeeds;
 use crate::terminal::Terminal;
 use std::time::Duration;
 use tenure_client::{Client, Loss, Options, SessionOptions};
+use tenure_tests::members::{Members, PATIENCE};
 
 #[test]
 fn an_operator_takes_the_grant_that_was_inspected() {
@@ -204,5 +206,27 @@ fn rows_name_the_owner_of_a_lock_on_a_terminal_and_not_in_a_pipe() {
         Terminal::run(&mut command(line)).wait_for("job (owner qa)");
         let text = piped(line);
         assert!(text.contains("job") && !text.contains("owner"), "{text}");
+    }
+}
+
+#[test]
+fn a_restart_does_not_log_an_old_forced_unlock_as_new() {
+    let mut members = Members::new(1);
+    let force = |members: &Members, reason: &str| {
+        let token = succeeds(members.path(), "tenure acquire job --ttl 1h --root 1.toml");
+        let (fence, _) = token.split_once('.').expect("it begins with the fence");
+        let line =
+            format!("tenure force-unlock job --fence {fence} --reason {reason} --root 1.toml");
+        succeeds(members.path(), &line);
+    };
+    members.start_all();
+    force(&members, "ticket-1");
+    members.kill(1);
+    members.start_all();
+    force(&members, "ticket-2");
+    for (reason, is_old) in [("ticket-1", true), ("ticket-2", false)] {
+        let find = |line: &str| line.contains(reason).then(|| line.to_owned());
+        let line = members.process(1).wait_for_line(PATIENCE, reason, find);
+        assert_eq!(line.contains("replayed=true"), is_old, "{line}");
     }
 }

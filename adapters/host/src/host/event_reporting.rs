@@ -26,6 +26,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     }
 
     pub(super) fn on_operator_event(&mut self, note: OperatorEvent) {
+        // A crash may have come before the first line about an entry, so these are marked and not left out.
+        let replayed = self.replays_upto.map(|_| true);
         match note {
             OperatorEvent::Reverted { peer, acked, upto } => tracing::error!(
                 %peer, %acked, %upto,
@@ -41,7 +43,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             OperatorEvent::Audited(audited) => self.audit.log(&audited, clock::now()),
             // Every server logs the commands of operators.
             OperatorEvent::Forced { keys, fence, cause } => tracing::warn!(
-                locks = ?lock_names(&keys), %fence, by = ?cause.by, reason = ?cause.reason,
+                locks = ?lock_names(&keys), %fence, by = ?cause.by, reason = ?cause.reason, replayed,
                 "an operator took a lock from its holder, which may still rely on it"
             ),
             OperatorEvent::Revoked {
@@ -50,11 +52,11 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 left,
                 cause,
             } => tracing::info!(
-                locks = ?lock_names(&keys), %fence, ?left, by = ?cause.by, reason = ?cause.reason,
+                locks = ?lock_names(&keys), %fence, ?left, by = ?cause.by, reason = ?cause.reason, replayed,
                 "an operator revoked a lock: its holder has time to finish"
             ),
             OperatorEvent::Killed { session, cause } => tracing::warn!(
-                session = %session.to_hex(), by = ?cause.by, reason = ?cause.reason,
+                session = %session.to_hex(), by = ?cause.by, reason = ?cause.reason, replayed,
                 "an operator ended a session, whose client may still rely on its locks"
             ),
             OperatorEvent::ClockOff { node, ahead_ms } => {
