@@ -59,6 +59,8 @@ fn a_zone_that_cannot_restrict_a_permission_causes_a_warning() {
         ("add,b,--allow=lock a,--allow=backup,--zone=shop", true),
         ("allow,b,admin,--zone=shop", true),
         ("allow,b,lock c,--zone=shop", false),
+        ("disallow,b,admin,--zone=shop", true),
+        ("disallow,b,lock c,--zone=shop", false),
         ("add,c,--admin,--zone=*", false),
         ("add,d,--admin", false),
     ] {

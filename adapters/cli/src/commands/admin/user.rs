@@ -174,7 +174,10 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             warn_if_unknown_user(given).await;
             Ok(())
         }
-        UserCommand::Disallow(given) => change_right(given, "disallow", &[]).await,
+        UserCommand::Disallow(given) => {
+            warn_if_zone_is_ignored(&given.right, &given.service);
+            change_right(given, "disallow", &[]).await
+        }
     }
 }
 
