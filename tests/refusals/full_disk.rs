@@ -1,6 +1,7 @@
 //! Full disks: what clients are told, which servers continue, and how the servers recover.
 
 use crate::common::refusal_text;
+use std::process::Command;
 use std::time::{Duration, Instant};
 use tenure_core::base::ids::RequestId;
 use tenure_core::node::input::{ClientRequest, Proof, Token};
@@ -9,8 +10,10 @@ use tenure_core::protocol::command::{Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::wire::client::ServerMessage;
 use tenure_core::wire::codes;
+use tenure_tests::binary::tenure;
 use tenure_tests::members::{Members, PATIENCE};
 use tenure_tests::native::{Native, acquire};
+use tenure_tests::process::Process;
 use tenure_tests::small_disk::{SmallDisk, with_small_disks};
 
 /// Enough for the first three segments, but not for the fourth.
@@ -102,9 +105,17 @@ fn a_low_disk_refuses_new_work_and_loses_none() {
         let (grant, token) = caller.granted.pop().expect("locks were granted");
         assert_released(&release(&mut caller.native, 1, &grant, token));
 
+        // A command says why it waits.
+        let mut lock = Command::new(tenure());
+        lock.args(["lock", "job", "--patience", "1s", "--", "true"]);
+        let mut job = Process::start(lock.env("TENURE_ENDPOINTS", members.client(1).to_string()));
+        let is_notice = |line: &str| line.contains("have disk space").then_some(());
+        job.wait_for_line(PATIENCE, "a notice", is_notice);
+
         // With more room the server takes new work by itself.
         disk.resize(LARGE);
         caller.take_until_granted();
+        assert!(job.wait_for_exit(PATIENCE).success(), "{}", job.output());
 
         // After a restart all acknowledged locks exist. The test checks the last one and some of
         // the others.

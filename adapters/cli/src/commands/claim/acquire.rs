@@ -4,7 +4,7 @@ use crate::args::{AcquireArgs, AcquireCommandArgs, ClaimArgs, Ttl, holder_name};
 use crate::commands::claim::enclosing_locks;
 use crate::commands::claim::newest::claim_unless_overtaken;
 use crate::commands::claim::wait_notices::{
-    print_holder_while_waiting, print_taints_while_waiting,
+    print_holder_while_waiting, print_refusals_while_waiting,
 };
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
@@ -40,7 +40,7 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     let has_terminal = stderr().is_terminal(); // cron would mail a further line
     let claimed = select! { biased;
         exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
-        never = print_taints_while_waiting(request.clone()) => match never {},
+        never = print_refusals_while_waiting(request.clone()) => match never {},
         never = print_holder_while_waiting(&client, request.clone(), &acquire.claim), if has_terminal => match never {},
         claimed = claim_unless_overtaken(&client, newest, &acquire.claim, request, claim) => claimed,
     };

@@ -18,7 +18,7 @@ use crate::commands::claim::acquire::{build_lock_request, report_acquire_result}
 use crate::commands::claim::enclosing_locks::{self, ENCLOSING_LOCKS};
 use crate::commands::claim::newest::claim_unless_overtaken;
 use crate::commands::claim::wait_notices::{
-    print_holder_while_waiting, print_taints_while_waiting,
+    print_holder_while_waiting, print_refusals_while_waiting,
 };
 use crate::connect::native_client::{client_options, close_client};
 use crate::connect::{lock_loss_reason, notes};
@@ -110,7 +110,7 @@ async fn hold_lock(
         request.clone().wait(wait).acquire().await
     });
     let claimed = select! { biased;
-        never = print_taints_while_waiting(dry_run.clone()) => match never {},
+        never = print_refusals_while_waiting(dry_run.clone()) => match never {},
         never = print_holder_while_waiting(&client, dry_run.clone(), &lock.claim) => match never {},
         claimed = claim_unless_overtaken(&client, lock.order.newest.as_ref(), &lock.claim, dry_run, claim) => claimed.map(Some),
         result = supervisor.wait_until_finished() => match result {
