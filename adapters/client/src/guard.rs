@@ -4,6 +4,7 @@ use crate::client_handle::Client;
 use crate::connection_task::{DriverMessage, GrantState};
 use crate::error::Error;
 use crate::released_types::{Grant, LockSet};
+use crate::renewal::Renewed;
 use crate::watch::Watching;
 use bytes::Bytes;
 use std::future::{Future, pending, poll_fn};
@@ -118,6 +119,25 @@ impl Guard {
             token: self.token,
             bound: self.client.token_binding_key(),
         }
+    }
+
+    /// Renews the lease for `ttl` from now, or for its own ttl if `None`. With
+    /// [`no_renewal`](crate::LockRequest::no_renewal), call it after each step, so that a job that hangs
+    /// loses its lock.
+    ///
+    /// # Errors
+    ///
+    /// The lock is lost or not a lease, or no server answered.
+    pub async fn renew(&self, ttl: Option<Duration>) -> Result<Renewed, Error> {
+        let check = || {
+            self.is_held()
+                .then_some(())
+                .ok_or(Failed::NotMine(self.fence()))
+        };
+        check()?;
+        let renewed = self.client.renew(self.proof(), ttl).await?;
+        check()?;
+        Ok(renewed)
     }
 
     /// The channel on which the guard hears of its lock.

@@ -359,11 +359,22 @@ impl Client {
     /// Shortens the time of a lease as soon as a shorter ttl is requested, since the lease may then
     /// end earlier (rule 14).
     pub(super) fn shorten_lease(&mut self, fence: Fence, ttl_ms: Option<u64>) {
-        if let (Some(hold), Some(ttl_ms)) = (self.grants.get_mut(&fence), ttl_ms) {
-            let shorter = lease_validity::valid_until(self.now, Duration::from_millis(ttl_ms));
-            hold.until = hold.until.min(shorter);
-            let until = hold.until;
-            self.schedule_wake(until);
+        let (Some(hold), Some(ttl_ms)) = (self.grants.get_mut(&fence), ttl_ms) else {
+            return;
+        };
+        let until = lease_validity::valid_until(self.now, Duration::from_millis(ttl_ms));
+        if until >= hold.until {
+            return;
+        }
+        hold.until = until;
+        self.schedule_wake(until);
+        // The caller checks the last event against the clock, also after a pause of the process.
+        if let Some(hold) = self.grants.get(&fence).filter(|it| !it.is_undelivered()) {
+            let in_jeopardy = hold.in_jeopardy;
+            self.emit_grant_event(fence, self.current_grant_event(hold));
+            if in_jeopardy {
+                self.emit_grant_event(fence, GrantEvent::Jeopardy);
+            }
         }
     }
 

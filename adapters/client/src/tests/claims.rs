@@ -1,7 +1,7 @@
 //! Claims for several locks, and commands on the locks of other clients.
 
 use super::*;
-use crate::{LockSet, Part};
+use crate::{Failed, LockSet, Part};
 
 fn capacity(capacity: u32, n: u32) -> Mode {
     Mode::Permits { n, capacity }
@@ -109,5 +109,30 @@ fn a_lock_is_held_in_jeopardy_but_not_after_its_time_even_if_the_client_has_not_
         assert!(guard.is_held() || crate::now() >= until);
         std::thread::sleep(until.since(crate::now()) + Duration::from_millis(10));
         assert!(!guard.is_held());
+    });
+}
+
+#[test]
+fn a_guard_is_renewed_by_hand_until_it_is_lost() {
+    test(async {
+        let server = Server::start().await;
+        let client = client(&server);
+        let mut guard = client
+            .lock("x")
+            .no_renewal()
+            .acquire()
+            .await
+            .expect("it is free");
+        let first = guard.until();
+        guard
+            .renew(Some(Duration::from_secs(600)))
+            .await
+            .expect("it is held");
+        guard.renew(None).await.expect("it is held");
+        assert!(guard.until() > first.map(|it| it.plus(Duration::from_secs(500))));
+        drop(guard.renew(Some(Duration::from_millis(500))).await); // it may end before its answer
+        guard.lost().await;
+        let refused = guard.renew(None).await;
+        assert!(matches!(refused, Err(Error::Failed(Failed::NotMine(_)))));
     });
 }

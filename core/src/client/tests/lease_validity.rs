@@ -91,6 +91,11 @@ fn a_shorter_ttl_is_believed_when_it_is_sent() {
     let ttl_ms = Some(2_000);
     world.call(ClientCall::Request(ClientRequest::Renew { proof, ttl_ms }));
     assert_eq!(world.validity_ms(), Some(1_998));
+    let news = GrantEvent::Until(world.client.valid_until(FENCE).unwrap());
+    assert_eq!(
+        world.take_outputs().last(),
+        Some(&Output::Grant { fence: FENCE, news })
+    );
 }
 
 /// A lock delay protects a client that still works under a lock that it lost. An early release
