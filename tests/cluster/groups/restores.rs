@@ -450,6 +450,7 @@ fn a_freeze_covers_new_zones_and_outlasts_a_restart_and_a_move() {
     assert!(groups.lock_names("shop").is_empty());
     let refusal = groups.send(1, "POST /v1/zones/shop/locks/a", &[]);
     assert_eq!(refusal.json()["code"], "zone-closed");
+    assert!(refusal.json()["retry_after_ms"].as_u64() > Some(0));
     let shown = groups.operate(1, "config show").0;
     assert!(shown.contains("\nfreeze "), "{shown}");
     groups.operate(1, "config set freeze=off");

@@ -82,7 +82,9 @@ impl Shell {
         self.run(&format!("AS_CLIENT ls {place}"), "");
         let rival = format!("AS_CLIENT acquire deploy --try {place}");
         let answer = self.run(&format!("{rival} 2>&1 || true"), "");
-        assert!(answer.contains("zone-closed"), "{answer}");
+        for part in ["zone-closed", "was restored", "retry in"] {
+            assert!(answer.contains(part), "{answer}");
+        }
         assert!(!holder.has_exited(), "{}", holder.output());
         holder.kill();
         self.run_block(END_FREEZE);
