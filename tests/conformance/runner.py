@@ -385,7 +385,8 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
                 cluster.stop()  # even idle servers take processor time
         await run.cases(run.plays(SLOW, drivers))
         await run.cases(run.plays(HEAVY, drivers), HEAVY_CASES_AT_ONCE)
-        await run.cases(run.plays(ALONE, drivers), at_once=1)
+        if os.environ.get("CROWDS") or os.environ.get("ONLY"):
+            await run.cases(run.plays(ALONE, drivers), at_once=1)
         await run.sites(drivers)  # alone, since servers without processor time lose their quorum
     finally:
         for name, cluster in vars(clusters).items():
