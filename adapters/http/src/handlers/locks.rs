@@ -143,7 +143,10 @@ pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) ->
         Some(owner) => match Box::pin(context.find_owned_grant(owner, fields.token)).await? {
             OwnedGrant::Held(proof) => proof,
             OwnedGrant::NotHeld(slot) => {
-                return Box::pin(owner::nothing_to_release(&context, slot)).await;
+                let client = context
+                    .retry_identity(fields.session, fields.seq, fields.done_through)
+                    .await?;
+                return Box::pin(owner::nothing_to_release(&context, client, slot)).await;
             }
         },
     };

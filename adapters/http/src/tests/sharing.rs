@@ -137,20 +137,24 @@ fn a_late_copy_of_a_release_that_found_nothing_leaves_the_next_booking() {
     test(async {
         let world = World::real().await;
         let ann = add(&world, "ann", "lock staging/*").await;
-        let address = "/v1/locks/staging/1?owner=ann";
-        let send = async |method, key: &str| {
-            let key = format!("idempotency-key: {key}");
-            world.request(method, address, &[&ann, &key], "").await
-        };
-        for _ in 0..2 {
-            assert_eq!(send(Method::DELETE, "clear").await.json()["already"], true);
+        let send = async |method, address: &str| world.request(method, address, &[&ann], "").await;
+        let session = send(Method::POST, "/v1/sessions?ttl=1m").await;
+        let session = format!("lock-session: {}", session.str("secret"));
+        let booking = "/v1/locks/staging/1?owner=ann";
+        for (header, number) in [("idempotency-key: clear", ""), (&session, "&seq=1")] {
+            let address = format!("{booking}{number}");
+            let clear = async || {
+                world
+                    .request(Method::DELETE, &address, &[&ann, header], "")
+                    .await
+            };
+            for _ in 0..2 {
+                assert_eq!(clear().await.json()["already"], true);
+            }
+            assert_eq!(send(Method::POST, booking).await.status, 200);
+            assert_eq!(clear().await.str("code"), "request-id-reused");
+            assert_eq!(send(Method::DELETE, booking).await.json()["already"], false);
         }
-        assert_eq!(send(Method::POST, "book").await.status, 200);
-        assert_eq!(
-            send(Method::DELETE, "clear").await.str("code"),
-            "request-id-reused"
-        );
-        assert_eq!(send(Method::DELETE, "end").await.json()["already"], false);
     });
 }
 

@@ -56,11 +56,15 @@ pub(super) fn nothing_to_renew(context: &Context, slot: Slot) -> HandlerResult {
 
 /// The answer to a release by an owner that does not hold the lock. It succeeds, so that a machine can
 /// release at each start. But the name may be misspelled, so it warns.
-pub(super) async fn nothing_to_release(context: &Context, slot: Slot) -> HandlerResult {
+pub(super) async fn nothing_to_release(
+    context: &Context,
+    client: RetryIdentity,
+    slot: Slot,
+) -> HandlerResult {
     if context.is_dry_run() {
         return Ok(dry_run_response(DryRun::Do { ends: Vec::new() }, &[], slot));
     }
-    use_up_idempotency_key(context).await?;
+    refuse_late_copies(context, client).await?;
     let key = context.lock_key();
     let inspect = ClientRequest::Stale(Query::Inspect { key: key.clone() });
     let holder = match context.query_node(inspect).await? {
@@ -76,10 +80,9 @@ pub(super) async fn nothing_to_release(context: &Context, slot: Slot) -> Handler
     Ok(json_ok_at_slot(slot, &body.with_warnings(warnings)))
 }
 
-/// Stores an answer under the request's key. A late copy of the release is then refused as a reuse, and
+/// Stores an answer under the request's key or number. A late copy is then refused as a reuse, and
 /// does not end the owner's next grant. No claim has ticket 0, so nothing else changes, at any level.
-async fn use_up_idempotency_key(context: &Context) -> Result<(), Problem> {
-    let client = context.idempotency_identity()?;
+async fn refuse_late_copies(context: &Context, client: RetryIdentity) -> Result<(), Problem> {
     if client != RetryIdentity::None {
         let ticket = TicketId::new(0);
         context
