@@ -507,7 +507,7 @@ export interface components {
             sent_after?: number | null;
             /**
              * Format: uint64
-             * @description The earliest time for a retry. After `limited`, send a new `Idempotency-Key`.
+             * @description The earliest time for a retry. After `limited` or `zone-closed`, send a new `Idempotency-Key`.
              */
             retry_after_ms?: number | null;
             /** @description The ID of the failed request in the log. */
