@@ -268,10 +268,12 @@ fn explain_says_of_a_user_what_the_servers_tell_that_user() {
         );
         // Only the operator has given `--root`, which the advised command then has too.
         let root = format!(" --root {}", cluster.folder.path().display());
+        let has_command = text(&own.stderr).contains("tenure user allow");
+        let flag = if has_command { &root } else { "" };
         let reason = text(&own.stderr)
             .replace("tenure: ", "")
             .replace(" (forbidden)", "")
-            .replace('\n', &format!("{root}\n"));
+            .replace('\n', &format!("{flag}\n"));
         assert!(
             text(&explained.stderr).ends_with(&reason),
             "{claim}: {}",

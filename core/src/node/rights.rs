@@ -380,7 +380,11 @@ impl Node {
                 likely_zones: Vec::new(),
             };
             Err(Box::new(Denial {
-                forbidden: forbidden.with_likely_zones(shared),
+                forbidden: forbidden.with_likely_zones(
+                    shared.rights(),
+                    shared.zone_named(&zone_name),
+                    |id| Some(&shared.zones().get(&id)?.name),
+                ),
                 masked_reply,
             }))
         };

@@ -1,7 +1,8 @@
 //! The refusal for a client without the right. It names the user, the operation, and the command
 //! that gives the right, or else the zones that the user may have meant.
 
-use crate::config::{SharedConfig, Verb, delegating_service_of, grant_command_hint};
+use crate::base::ids::ZoneId;
+use crate::config::{Rights, Verb, delegating_service_of, grant_command_hint};
 use crate::protocol::key::{Key, KeyKind, format_pattern};
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -33,24 +34,28 @@ pub struct Forbidden {
 impl Forbidden {
     /// Adds the zones in which the user may do the same, or has all its rights with this verb. Only
     /// `default` is in doubt, because a client reaches no other zone without naming it.
-    pub(super) fn with_likely_zones(mut self, shared: &SharedConfig) -> Self {
+    #[must_use]
+    pub fn with_likely_zones<'a>(
+        mut self,
+        rights: &Rights,
+        here: Option<ZoneId>,
+        name_of: impl Fn(ZoneId) -> Option<&'a String>,
+    ) -> Self {
         let lock = match &self.target {
             _ if self.zone != "default" => return self,
             DeniedTarget::Lock(key) => Some(key),
             DeniedTarget::AnyLock => None,
             DeniedTarget::OtherLock | DeniedTarget::Cluster | DeniedTarget::LetIn => return self,
         };
-        let here = shared.zone_named(&self.zone);
-        let permitted_here = shared.rights().permitted_locks(&self.user, self.verb, here);
-        let names: BTreeSet<&String> = shared
-            .rights()
+        let permitted_here = rights.permitted_locks(&self.user, self.verb, here);
+        let names: BTreeSet<&String> = rights
             .rights_of(&self.user)
             .filter(|right| right.verb.implies(self.verb) && right.zone != here)
             .filter(|right| {
                 permitted_here.is_empty()
                     || lock.is_some_and(|key| right.locks.contains(key.as_bytes()))
             })
-            .filter_map(|right| Some(&shared.zones().get(&right.zone?)?.name))
+            .filter_map(|right| name_of(right.zone?))
             .collect();
         self.likely_zones = names.into_iter().take(LIKELY_ZONES_MAX).cloned().collect();
         self

@@ -22,7 +22,8 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
     let claim = &args.claim;
     let zone = &args.view.service.settled_zone().await;
     let users = http::get(&args.view.service, "/v1/users").await?;
-    let rights = rights_in_zone(zone, &users).ok_or_else(|| {
+    let mut zones = vec![zone.to_owned()];
+    let rights = read_rights(&users, &mut zones).ok_or_else(|| {
         let message = "the servers have permissions that this program does not know: upgrade it to their version";
         Exit::refused(message)
     })?;
@@ -48,6 +49,8 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
         zone: zone.to_owned(),
         likely_zones: Vec::new(),
     });
+    let name_of = |id: ZoneId| zones.get(usize::try_from(id.get()).ok()?);
+    let forbidden = forbidden.map(|it| it.with_likely_zones(&rights, Some(ZONE), name_of));
     let (is_refused, detail) = match (forbidden, str_or_empty(&users["rights"])) {
         (None, _) => (false, format!("The permissions of {user} allow the claim.")),
         (Some(no), "on") => (true, no.to_string()),
@@ -72,17 +75,21 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
     Ok(())
 }
 
-/// The rules in the list of users that count in a zone.
-fn rights_in_zone(zone: &str, users: &Value) -> Option<Rights> {
+/// The rules in the list of users. The number of a zone is its index in `zones`, which gets the new names.
+fn read_rights(users: &Value, zones: &mut Vec<String>) -> Option<Rights> {
     let mut rules = Vec::new();
     for user in users["users"].as_array()? {
-        let rights = user["rights"].as_array()?.iter();
-        for right in rights.filter(|right| right["zone"] == "*" || right["zone"] == zone) {
+        for right in user["rights"].as_array()? {
+            let zone = right["zone"].as_str()?.to_owned();
+            if !zones.contains(&zone) {
+                zones.push(zone.clone());
+            }
+            let index = zones.iter().position(|it| *it == zone)?;
             let limit = |name: &str| serde_json::from_value(right[name].clone()).ok();
             let right = Right {
                 verb: Verb::named(str_or_empty(&right["verb"]))?,
                 locks: parse_pattern(str_or_empty(&right["locks"])).ok()?,
-                zone: (right["zone"] != "*").then_some(ZONE),
+                zone: (zone != "*").then_some(ZoneId::new(index.try_into().ok()?)),
                 quota: UserQuota {
                     locks: limit("max_locks"),
                     rate: limit("rate"),
