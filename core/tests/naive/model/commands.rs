@@ -481,7 +481,7 @@ fn is_valid_claim(claim: &Acquire, client: RetryIdentity) -> bool {
     let named = claim.priority <= PRIORITY_MAX && claim.holder.len() <= HOLDER_BYTES_MAX;
     let count = match claim.any {
         Some(_) => (1..=claim.parts.count()).contains(&claim.wanted_count()),
-        None => claim.wanted_count() == 1 && claim.search_hash.is_none(),
+        None => claim.count.is_none() && claim.search_hash.is_none(),
     };
     modes && one && count && life && times && named
 }
