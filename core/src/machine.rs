@@ -20,6 +20,7 @@
 //! | `execute` | the dispatch of each command to its rules, its cost, and its dry run |
 //! | `delivery` | deduplication of requests, and whether their clients still wait for the answer |
 //! | `lock` | the rules of locks: grants, wait queues, and one file for each further feature |
+//! | `pool` | claims for any devices with some labels |
 //! | `session` | the rules of sessions |
 //! | `limit`, `work_queue` | limits and work queues, whose locks the server chooses |
 //! | `access` | the permissions and quotas of users, and the quotas of zones |
@@ -44,6 +45,7 @@ use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::len_to_u64;
 use crate::protocol::log_codec::{self, CommandHeader};
 use access::waiting_claim_recheck::RecheckPass;
+use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use delivery::applied_commands::AppliedCommands;
@@ -69,6 +71,7 @@ mod expiry;
 mod integrity;
 pub mod limit;
 mod lock;
+mod pool;
 mod session;
 pub mod snapshot;
 pub(crate) mod store;
@@ -132,7 +135,7 @@ pub struct Limits {
     pub queue_bytes: usize,
     /// Bytes of the items of one zone.
     pub item_bytes: usize,
-    /// Different requests with which the workers of one zone wait.
+    /// Different requests with which the workers of one zone wait, and its classes of claims for pools.
     pub selectors: usize,
     /// Steps of the searches for channels in one entry.
     pub search_steps: usize,
@@ -230,6 +233,8 @@ pub struct Machine {
     applied_commands: BTreeMap<NodeId, AppliedCommands>,
     deferred: DeferredWork,
     recheck: Option<RecheckPass>,
+    /// The users whose bookings that pass ends.
+    removed_users: BTreeSet<Box<[u8]>>,
     budget: WorkBudget,
     snapshots: SnapshotSchedule,
 
@@ -245,6 +250,8 @@ pub struct Machine {
     reviews: LimitReviews,
     /// The unfinished reviews of taints. Each is in the work list.
     taint_reviews: BTreeMap<ZoneId, lock::taint_review::TaintReview>,
+    /// The unfinished sweeps of devices. Each is in the work list.
+    sweeps: BTreeMap<ZoneId, pool::DeviceSweep>,
     items: Items,
     workers: WaitingWorkers,
     searches: SearchBudget,
@@ -451,7 +458,11 @@ impl Machine {
                 }),
             };
             events.push(Event::Answered { command_id, answer });
+            if self.level >= Level::VERSION_0_5 {
+                self.serve_marked_locks(false, events); // a new claim gets no offer before its answer
+            }
         }
+        self.begin_requested_sweeps(events);
         self.end_entry_searches();
         self.users.remove_idle();
         self.applied = slot;

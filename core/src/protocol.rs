@@ -10,6 +10,7 @@ pub mod limit_group_pattern;
 pub mod lock_event;
 pub mod lock_set;
 pub mod log_codec;
+pub mod pool;
 pub(crate) mod schema;
 pub mod selector;
 pub mod session_name;

@@ -224,7 +224,13 @@ pub const FIXED_MS_MAX: u64 = 3650 * 24 * 3_600_000;
 /// The ttl of a lock whose client names none.
 pub const TTL_MS_DEFAULT: u64 = 30_000;
 /// The longest wait of a claim.
-pub const WAIT_MS_MAX: u64 = 24 * 3_600_000;
+pub const WAIT_MS_MAX: u64 = LEASE_MS_MAX;
+/// The longest wait below level 6, and that of a native claim which names none.
+pub const SHORT_WAIT_MS_MAX: u64 = 24 * 3_600_000;
+/// The longest notice of a revocation.
+pub const NOTICE_MS_MAX: u64 = 24 * 3_600_000;
+/// A claim for several devices keeps none idle while it needs a lease that has more time left.
+pub const LONG_LEASE_MS: u32 = 6 * 3_600_000;
 /// The highest priority of a claim. The lowest is 0, which is also the default.
 pub const PRIORITY_MAX: u8 = 9;
 /// How much earlier a claim counts for each level of priority (rule 35).

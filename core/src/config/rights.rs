@@ -12,6 +12,7 @@ use crate::base::lock_name_pairs::{
 };
 use crate::base::time::ClusterTime;
 use crate::base::value_parsers::normalize_keyword;
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -439,6 +440,22 @@ impl Rights {
         self.keys.retain(|key| key.user != user);
         let has_changed = self.rules.len() + self.keys.len() < before;
         has_changed.then_some(()).ok_or(ChangeConflict::NoSuchUser)
+    }
+
+    /// The users that had API keys in `old`, and have neither a key nor a rule of their own. Other groups
+    /// get only copies of the rights, so they cannot go by the change itself. Expired keys that have made
+    /// room for a new one do not count.
+    pub(crate) fn users_removed_since<'a>(&self, old: &'a Self, now: ClusterTime) -> Vec<&'a str> {
+        let old_keys = BTreeSet::from_iter(old.keys.iter().map(|it| it.hash.0));
+        let has_new_key = self.keys.iter().any(|it| !old_keys.contains(&it.hash.0));
+        let of_rules = self.rules.iter().map(|it| it.user.as_str());
+        let users =
+            BTreeSet::from_iter(self.keys.iter().map(|it| it.user.as_str()).chain(of_rules));
+        let counted = old.keys.iter().filter(|it| !has_new_key || it.until > now);
+        counted
+            .map(|it| it.user.as_str())
+            .filter(|it| !users.contains(it))
+            .collect()
     }
 
     /// Checks whether these rights are valid. `is_zone` tells which zones exist.

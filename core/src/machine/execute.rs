@@ -34,14 +34,7 @@ impl Machine {
         let refused = |refusal| (Answer::Refused(refusal), None);
         let answer = match &command.operation {
             Operation::Acquire(acquire) => {
-                let open = self.narrow_any_of_claim(zone, &command.principal, acquire);
-                let done = open
-                    .and_then(|open| self.execute_acquire(origin, command, &open, from, events));
-                if let Ok((_, Some(RequestOutcome::Waiting(ticket)))) = done {
-                    self.record_tolerations(ticket, acquire);
-                } else if let Err(refusal) = &done {
-                    self.count_refused_claim(command, acquire, from, refusal);
-                }
+                let done = self.execute_claim(origin, command, acquire, from, events);
                 return done.unwrap_or_else(refused);
             }
             Operation::Convert(convert) => {
@@ -67,6 +60,7 @@ impl Machine {
                 self.cancel_ticket(command, *ticket, from, events)
             }
             Operation::Withdraw { claim } => self.withdraw_claim(command, *claim, events),
+            Operation::CancelBooking { .. } => self.cancel_booking(command, events),
             Operation::Confirm { ticket } => {
                 self.confirm_offer((zone, *ticket), command.command_id, events)
             }
@@ -156,7 +150,10 @@ impl Machine {
         let origin = LogPosition::first_after(self.applied);
         let ends = match &command.operation {
             Operation::Acquire(acquire) => {
-                let acquire = self.narrow_any_of_claim(zone, &command.principal, acquire)?;
+                self.check_booking_is_new(command)?;
+                let mut visits = self.limits.deadlock_visits;
+                let acquire = self.refresh_candidates(origin, command, acquire, &mut visits)?;
+                let acquire = self.narrow_any_of_claim(zone, &command.principal, &acquire)?;
                 self.check_value_quota(zone, &acquire)?;
                 return self.dry_run_claim(command, &acquire, session);
             }
@@ -193,6 +190,10 @@ impl Machine {
                 no_grants_lost(self.require_cancellable_ticket(zone, *ticket, session)?)
             }
             Operation::Withdraw { claim } => Vec::from_iter(self.plan_withdrawal(zone, *claim)?),
+            Operation::CancelBooking { .. } => match self.booking_request(command) {
+                Some(claim) => Vec::from_iter(self.plan_withdrawal(zone, claim)?),
+                None => Vec::new(),
+            },
             Operation::OpenSession { identifier, .. } => {
                 no_grants_lost(self.plan_open_session(command, identifier)?)
             }

@@ -3,6 +3,7 @@
 pub(super) mod acquire;
 pub(super) mod adopt;
 pub(super) mod any_of;
+pub(super) mod booking;
 pub(super) mod cancel;
 pub(super) mod claim_locks;
 pub(super) mod claim_plan;

@@ -45,6 +45,7 @@ mod limit_reviews;
 mod limits_and_items;
 mod lock_records;
 mod operator_cause;
+mod pools;
 mod primitives;
 mod rebuild;
 mod restore;

@@ -6,10 +6,10 @@
 //! | [`Locks`] | locks that are held or waited for, and how they are shared | |
 //! | [`Grants`] | grants, and their holds of locks | the holders of a lock, the grants of a session, re-entrant holds |
 //! | [`WaitQueues`] | wait queues, and their entries | the order of a queue |
-//! | [`Tickets`] | waiting claims | the tickets of a session, the conversion of a grant |
+//! | [`Tickets`] | waiting claims | the tickets of a session, the conversion of a grant, the classes of claims for pools |
 //! | [`Sessions`] | sessions | their identifiers |
-//! | [`RequestOutcomes`] | the outcomes of requests with keys | |
-//! | [`Metadata`] | the data on locks | |
+//! | [`RequestOutcomes`] | the outcomes of requests with keys | the bookings |
+//! | [`Metadata`] | the data on locks | the devices, the tainted prefixes |
 //! | [`Users`] | users that hold locks or wait for them | the number of their locks |
 //! | [`LimitStore`] | limits and their overrides | the trie of their groups |
 //! | [`Items`] | the items of work queues, the cursors of round robins, and what searches remember | channels, queues, and the order of ready channels |
@@ -56,6 +56,7 @@ mod limits;
 mod locks;
 mod metadata;
 mod owned_holds;
+mod pool_classes;
 pub(crate) mod record_indexing;
 pub(super) mod record_visit_counts;
 pub(super) mod records;

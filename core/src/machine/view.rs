@@ -150,7 +150,7 @@ impl Machine {
             session: ticket.session().map(|at| self.sessions.at(at).id),
             offered: ticket.offered,
             passed_over: ticket.is_passed_over(),
-            is_tainted: ticket.is_blocked_by_taint(),
+            is_tainted: self.waits_for_taint(ticket),
             position: self.ticket_queue_position(ticket),
         })
     }
@@ -170,9 +170,9 @@ impl Machine {
     pub fn zone_usage(&self) -> Vec<ZoneUsage> {
         let used = |zone: &ZoneId| ZoneUsage {
             locks: len_to_u64(
-                self.grants.held_lock_count_in(*zone) + self.queues.awaited_lock_count_in(*zone),
+                self.grants.held_lock_count_in(*zone) + self.waiting_usage(*zone).locks,
             ),
-            tickets: len_to_u64(self.queues.awaited_lock_count_in(*zone)),
+            tickets: len_to_u64(self.waiting_usage(*zone).tickets),
             sessions: len_to_u64(self.sessions.open_count_in(*zone)),
             fence_if_empty: self.fence_if_empty(*zone),
         };
@@ -366,7 +366,7 @@ impl Machine {
             ticket: ticket.id,
             waiting_ms: millis_rounded_down(now.since(ticket.since)),
             priority: ticket.priority(),
-            is_tainted: ticket.is_blocked_by_taint(),
+            is_tainted: self.waits_for_taint(ticket),
         }
     }
 

@@ -225,9 +225,7 @@ impl Node {
         }
         let operation = schema!(to_operation [match request] {
             ClientRequest::Acquire(mut acquire) => {
-                if self.machine.level() < Level::VERSION_0_4 {
-                    acquire.search_hash = None;
-                }
+                acquire.adapt_to_level(self.machine.level());
                 Operation::Acquire(acquire)
             }
             ClientRequest::Convert(convert) => {
@@ -235,6 +233,7 @@ impl Node {
                 let act = SignedAction::Convert(text.as_deref().unwrap_or_default());
                 self.check_grant_proof(zone, &convert.proof(), act)?;
                 let Convert { fence, parts, wait_ms, .. } = convert;
+                let wait_ms = command::wait_at_level(wait_ms, self.machine.level());
                 Operation::Convert(command::Convert { fence, parts, wait_ms })
             }
             ClientRequest::ReportFailure { proof: Proof { key, fence, .. }, exit_status, reason } => {

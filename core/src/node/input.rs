@@ -16,6 +16,7 @@ use crate::protocol::command::{
     Acquire, Command, Configure, Force, Kill, Operation, RetryIdentity, UndeliveredGrant, Write,
 };
 use crate::protocol::key::Key;
+use crate::protocol::pool::Pool;
 use crate::protocol::schema::schema;
 use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;

@@ -3,6 +3,7 @@
 use super::key::{Key, has_reserved_pairs};
 use super::limit_group_pattern::Group;
 use super::lock_set::LockSet;
+use super::pool::Pool;
 use super::schema::schema;
 use super::tag_edit::TagEdit;
 use super::tags::Tags;
@@ -13,14 +14,16 @@ use crate::base::ids::{
 };
 use crate::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, LEASE_MS_MAX,
-    LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX, REASON_BYTES_MAX,
-    TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
+    LOCK_DELAY_MS_MAX, NOTICE_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
+    REASON_BYTES_MAX, SHORT_WAIT_MS_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use crate::base::time::ClusterTime;
 use crate::config::Change;
+use alloc::boxed::Box;
 use alloc::string::String;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use value_validation::check_booking;
 use value_validation::{
     check_item_push, check_min_hold_time, check_not_an_item, check_not_server_managed,
     check_prefix_key, check_queue_key, check_reason,
@@ -323,7 +326,9 @@ impl Operation {
 
     /// The level from which all servers know the command.
     pub(crate) fn required_level(&self) -> Level {
-        let of_values = if self.has_long_ttl() {
+        let of_values = if self.has_long_wait() {
+            Level::VERSION_0_5
+        } else if self.has_long_ttl() {
             Level::VERSION_0_4
         } else if self.has_reserved_pairs() {
             Level::IN_TIME
@@ -344,6 +349,13 @@ impl Operation {
             Self::Convert(_) | Self::Write(_) | Self::Force(_) | Self::Kill(_)
             | Self::Configure(_) | Self::Confirm { .. } | Self::Detach { .. } => Level::FIRST,
         }))
+    }
+
+    const fn has_long_wait(&self) -> bool {
+        matches!(
+            self,
+            Self::Acquire(Acquire { wait_ms, .. }) | Self::Convert(Convert { wait_ms, .. }) if *wait_ms > SHORT_WAIT_MS_MAX
+        )
     }
 
     const fn has_long_ttl(&self) -> bool {
@@ -377,7 +389,8 @@ impl Operation {
             Self::Acquire(acquire) => acquire.check(client),
             Self::Convert(convert) => convert.check(),
             Self::Configure(configure) => configure.change.check_from(&configure.by),
-            Self::Force(force) => check_wait_timeout(force.after_ms.unwrap_or(0)).and(force.cause.check()),
+            Self::Force(force) if force.after_ms > Some(NOTICE_MS_MAX) => Err("the wait is too long"),
+            Self::Force(force) => force.cause.check(),
             Self::Kill(kill) => kill.cause.check(),
             Self::Write(write) => write.check(),
             Self::ReportFailure { reason, .. } => check_reason(reason),
@@ -406,6 +419,7 @@ impl Acquire {
         self.parts.iter().try_for_each(|part| part.mode.check())?;
         self.check_limit_and_queue_keys().and(self.check_value())?;
         self.check_owner().and(self.check_count())?;
+        self.check_pool().and(self.check_detached(client))?;
         let mut modes = self.parts.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));
         if self.reentrant && by_permits {
@@ -456,6 +470,14 @@ fn check_session_settings(
         return Err("the ttl of a session is at most 24 h");
     }
     check_ttl(ttl_ms)
+}
+
+/// The longest wait stands for "as long as possible", so it is shortened below level 6 instead of refused.
+pub(crate) fn wait_at_level(wait_ms: u64, level: Level) -> u64 {
+    match wait_ms == WAIT_MS_MAX && level < Level::VERSION_0_5 {
+        true => SHORT_WAIT_MS_MAX,
+        false => wait_ms,
+    }
 }
 
 const fn check_wait_timeout(wait_ms: u64) -> Result<(), &'static str> {

@@ -134,6 +134,21 @@ macro_rules! schema {
                 native: WITHDRAW = 0x7047, log: [43], since: VERSION_0_3, check: Ok(()),
                 needs: right_for_locks(Verb::Lock, []), counted: false;
 
+                /// End what an owner's last detached claim for a lock or a pool has got: its wait, or its
+                /// grant. The answer is that of `Cancel` or `Release`.
+                CancelBooking {
+                    /// The owner of the claim.
+                    owner: Bytes = OWNER,
+                    /// Its lock, if it is not for a pool.
+                    key: Option<Key> = LOCK_NAME,
+                    /// Its pool.
+                    pool: Option<Box<Pool>> = POOL_LABELS,
+                }
+                /// Ends the wait or the grant of an owner's `SET_DETACHED_LOCK`.
+                native: CANCEL_BOOKING = 0x7053, log: [52], since: VERSION_0_5,
+                check: check_booking(owner, key.as_ref(), pool.as_deref()),
+                needs: right_for_locks(Verb::Lock, key), counted: false;
+
                 /// Open a session.
                 OpenSession {
                     /// How long the session outlives its last keep-alive, in milliseconds of agreed
@@ -443,6 +458,15 @@ macro_rules! schema {
                     item: ItemId = ITEM,
                 }
                 native: DROP_ITEM, snapshot: 27;
+
+                /// A detached claim waits. No further answer follows, but a retry gets its present state.
+                BookingQueued {
+                    /// The ticket of the claim.
+                    ticket: TicketId = TICKET,
+                    /// The number of claims before it plus one.
+                    position: u64 = POSITION,
+                }
+                native: SET_DETACHED_LOCK, snapshot: 29;
             }
         }
     };

@@ -262,6 +262,17 @@ impl Operand {
     }
 }
 
+impl Selector {
+    pub(crate) fn as_str(&self) -> &str {
+        &self.text
+    }
+
+    /// TEMP
+    pub fn level(&self) -> crate::base::feature_level::Level {
+        crate::base::feature_level::Level::FIRST
+    }
+}
+
 impl fmt::Display for Selector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)

@@ -338,6 +338,8 @@ impl Client {
             parts: chosen.parts,
             count: chosen.count,
             search_hash: chosen.search_hash,
+            pool: None,
+            detached: false,
             owner,
             value: None,
             life,

@@ -54,6 +54,16 @@ impl<T> SortedIndex<T> {
         first.chain(blocks.flatten()).copied()
     }
 
+    /// The number of references before a position.
+    pub(crate) fn rank(&self, position: IndexPosition) -> usize {
+        self.blocks
+            .iter()
+            .take(position.block)
+            .map(Vec::len)
+            .sum::<usize>()
+            + position.offset
+    }
+
     pub(crate) fn insert(&mut self, IndexPosition { block, offset }: IndexPosition, at: Ref<T>) {
         let Some(found) = self.blocks.get_mut(block) else {
             return self.blocks.push(Vec::from([at]));

@@ -53,6 +53,11 @@ pub(crate) struct UserQuotaRules<'a> {
 }
 
 impl UserQuotaRules<'_> {
+    /// The most locks by each rule that limits them.
+    pub(crate) fn lock_limits(&self) -> impl Iterator<Item = NonZeroU32> {
+        self.rules.iter().filter_map(|rule| rule.right.quota.locks)
+    }
+
     /// The limits for this lock, or for any lock of the zone. One rule that allows the lock is
     /// enough, so the highest limits apply. For users of a service, rules for `SERVICE+*` replace
     /// those for the service: a service without limits can have users with limits.

@@ -13,7 +13,8 @@ use crate::base::limits::CONFIG_HISTORY_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::{Enforcement, PermittedLocks, Verb};
 use crate::machine::Machine;
-use crate::machine::store::records::Ticket;
+use crate::machine::lock::booking::BookingState;
+use crate::machine::store::records::{Ticket, TicketAction};
 use crate::protocol::command::{Command, Operation};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -80,6 +81,11 @@ impl Machine {
         (!reach.contains_all()).then_some(reach)
     }
 
+    pub(in crate::machine) fn may_lock(&self, zone: ZoneId, user: &[u8], key: &[u8]) -> bool {
+        self.permitted_locks(zone, user, Verb::Lock)
+            .is_none_or(|it| it.contains(key))
+    }
+
     /// Whether a claim is for a lock outside of `reach`.
     fn has_unpermitted_lock(&self, ticket: &Ticket, reach: &PermittedLocks<'_>) -> bool {
         // A claim for any of several locks returns to the others if its offer ends.
@@ -97,6 +103,7 @@ impl Machine {
         let user = self.user_of_claim(ticket);
         let reach = user.and_then(|user| self.permitted_locks(user.zone, &user.name, Verb::Lock));
         reach.is_none_or(|reach| !self.has_unpermitted_lock(ticket, &reach))
+            && !self.is_booking_forbidden(ticket)
     }
 
     /// Whether a claim is about to end, because its user has lost the right for it.
@@ -117,6 +124,12 @@ impl Machine {
             let Some(user) = self.user_of_claim(ticket) else {
                 return false;
             };
+            if self.is_booking_forbidden(ticket) {
+                return true;
+            }
+            if ticket.is_detached() && ticket.pool_class().is_some() {
+                return false; // it skips those devices
+            }
             let reach = reaches.entry((user.zone, &user.name));
             let reach =
                 reach.or_insert_with(|| self.permitted_locks(user.zone, &user.name, Verb::Lock));
@@ -130,6 +143,9 @@ impl Machine {
         for at in forbidden {
             self.update_and_requeue_ticket(at, |ticket| {
                 ticket.deadline = ticket.deadline.min(now);
+                if let TicketAction::Acquire(options) = &mut ticket.action {
+                    options.booking = options.booking.and(Some(BookingState::Forbidden));
+                }
                 if let Some(callers) = &mut ticket.presence {
                     callers.until = callers.until.min(now);
                     callers.servers.clear(); // or they would count as servers that did not answer

@@ -1,9 +1,11 @@
 //! The limit of the locks that a user holds and waits for.
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::config::{Enforcement, UserQuota, UserQuotaRules};
-use crate::machine::Machine;
+use crate::machine::store::records::User;
+use crate::machine::{Machine, len_to_u64};
 use crate::protocol::answer::{Refusal, UserFull};
 use crate::protocol::command::{Acquire, Command, Operation, RetryIdentity};
 use crate::protocol::lock_set::LockSet;
@@ -20,6 +22,12 @@ pub(in crate::machine) struct UserAllowance<'a> {
 }
 
 impl UserAllowance<'_> {
+    /// Whether the limit for a lock lets the user have `additional` more.
+    pub(in crate::machine) fn has_room_for(&self, key: &[u8], additional: usize) -> bool {
+        let max = self.limits.quota_for(Some(key)).locks;
+        max.is_none_or(|max| len_to_u64(self.lock_count + additional) <= max.get().into())
+    }
+
     /// Refuses a claim that would give the user `additional` of these locks, if that is too many.
     pub(in crate::machine) fn check_lock_quota(
         &self,
@@ -65,6 +73,27 @@ impl Machine {
         }
     }
 
+    /// Subtracts the locks of a claim from those of its user. Its other claims may then get devices that
+    /// have a lower limit.
+    pub(in crate::machine) fn return_user_quota(&mut self, user: Option<Ref<User>>, count: usize) {
+        self.users.subtract_from_lock_count(user, count);
+        let Some(user) = user
+            .map(|at| self.users.at(at))
+            .filter(|it| self.has_pool_claims(it.zone))
+        else {
+            return;
+        };
+        let passed = len_to_u64(user.locks)..len_to_u64(user.locks + count);
+        let allowance = self.user_allowance(user.zone, &user.name);
+        if allowance.is_some_and(|it| {
+            it.limits
+                .lock_limits()
+                .any(|max| passed.contains(&max.get().into()))
+        }) {
+            self.tickets.request_sweep(user.zone);
+        }
+    }
+
     /// What a user may have in a zone. `None` if no rule limits the number of locks.
     pub(in crate::machine) fn user_allowance<'a>(
         &'a self,
@@ -97,9 +126,7 @@ impl Machine {
                 allowance.map(|of| of.check_lock_quota(&acquire.parts, acquire.quota_lock_count()));
             let free = acquire.wait_ms == 0;
             matches!(allowed, Some(Err(_)))
-                || self
-                    .exceeded_zone_limit(zone, acquire.parts.count(), free)
-                    .is_some()
+                || self.zone_limit_exceeded_by(zone, acquire, free).is_some()
         } else if let Operation::Convert(convert) = &command.operation {
             let parts = convert.parts.count();
             convert.wait_ms > 0 && self.exceeded_zone_limit(zone, parts, false).is_some()

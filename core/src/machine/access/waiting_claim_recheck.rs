@@ -29,9 +29,12 @@ pub(in crate::machine) struct RecheckPass {
 impl Machine {
     /// Begins a pass if the present entry has taken something from the configuration `old`.
     pub(in crate::machine) fn begin_claim_recheck_if_needed(&mut self, old: &SharedConfig) {
-        let (had, has) = (old.rights(), self.shared.rights());
-        let rights =
-            had.enforcement() != has.enforcement() || !has.rules().starts_with(had.rules());
+        let had = old.rights();
+        let has_removed_user = self.record_removed_users(had);
+        let has = self.shared.rights();
+        let rights = has_removed_user
+            || had.enforcement() != has.enforcement()
+            || !has.rules().starts_with(had.rules());
         let mut nodes = old.members().iter().map(|member| member.node);
         let servers = nodes.any(|node| old.takes_clients(node) && !self.shared.takes_clients(node));
         if rights || servers {
@@ -70,6 +73,9 @@ impl Machine {
         }
         if recheck.rights_lost {
             self.end_unauthorized_waits(&claims, self.stamp);
+        }
+        if self.recheck.is_none() {
+            self.removed_users.clear();
         }
     }
 

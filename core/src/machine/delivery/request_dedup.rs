@@ -332,6 +332,12 @@ impl Machine {
             RetryIdentity::None if self.is_command_outdated(command) => {
                 Answer::Refused(Refusal::Outdated)
             }
+            // A booking is found by the record of its request, so it needs a key.
+            RetryIdentity::None if matches!(&command.operation, Operation::Acquire(it) if it.detached) =>
+            {
+                let id = RequestId::new(origin.to_u64().into()).of_user(b"");
+                self.execute_keyed_request(origin, command, id, events)
+            }
             RetryIdentity::None => {
                 let (answer, outcome) =
                     self.execute_operation(origin, command, RequestSource::Anonymous, events);

@@ -162,7 +162,8 @@ impl Machine {
         events: &mut Vec<Event>,
     ) {
         let ticket = self.tickets.at(at);
-        let counts = ticket.session().is_none() || ticket.wants_static_grant();
+        let counts =
+            ticket.session().is_none() && !ticket.is_detached() || ticket.wants_static_grant();
         if self.level < Level::IN_TIME || !self.refresh_and_check_waiting(at, events) || !counts {
             return;
         }
@@ -491,8 +492,9 @@ impl Machine {
     /// session. If its client is gone, it is granted for as long as the session lives.
     pub(in crate::machine) fn can_skip_offer(&mut self, at: Ref<Ticket>) -> bool {
         let ticket = self.tickets.at(at);
-        let (in_session, is_static) = (ticket.session().is_some(), ticket.presence.is_some());
-        in_session && !(is_static && self.prune_and_check_callers(at))
+        let in_session = ticket.session().is_some();
+        let is_static = ticket.presence.is_some();
+        ticket.is_detached() || in_session && !(is_static && self.prune_and_check_callers(at))
     }
 
     /// Handles a claim without clients. One that a retry can find again keeps its position for a

@@ -51,6 +51,7 @@ impl Machine {
     pub(in crate::machine) fn install_config(&mut self, next: SharedConfig, now: ClusterTime) {
         let old = core::mem::replace(&mut self.shared, next);
         self.find_departed_zones();
+        self.review_eligibility_after(&old);
         if self.level >= Level::SENDER_TIME {
             return self.begin_claim_recheck_if_needed(&old);
         }

@@ -42,7 +42,7 @@ impl Machine {
     fn extra_apply_cost_by_header(&self, header: &CommandHeader<'_>) -> Option<usize> {
         let keys = match header.released_fence() {
             Some(fence) => self.grant_lock_count_by_fence(header.zone, fence),
-            None if self.limit_store.len() == 0 => {
+            None if self.limit_store.len() == 0 && !self.has_pool_claims(header.zone) => {
                 usize::try_from(header.claimed_key_count()?).ok()?
             }
             None => return None,
@@ -65,7 +65,9 @@ impl Machine {
         let counters = self.limit_store.len().min(CLAIM_LIMITS_MAX) / 2;
         let keys = match operation {
             Operation::Acquire(acquire) => {
-                acquire.parts.count() + acquire.parts.indirect().map_or(0, |_| counters)
+                let of_pools =
+                    acquire.parts.count() * self.pool_term_count(zone) / self.terms_a_key();
+                of_pools + acquire.parts.count() + acquire.parts.indirect().map_or(0, |_| counters)
             }
             Operation::Push { channel, .. } => {
                 let matched =
@@ -90,6 +92,7 @@ impl Machine {
                 Some(RequestOutcome::Waiting(at)) => self.lock_count_to_serve(*at),
                 Some(_) | None => 0,
             },
+            Operation::CancelBooking { pool, .. } => pool.as_ref().map_or(1, |_| CLAIM_KEYS_MAX),
             Operation::SetRateLimit { .. } => self.workers.distinct_request_count_in(zone),
             Operation::SetLimit { .. } | Operation::RemoveLimit { .. }
                 if self.has_search_cache() =>

@@ -10,6 +10,7 @@ use crate::machine::lock::claim_plan::{ClaimPlan, ClaimPlanInput, existing_locks
 use crate::machine::lock::convert::ConversionStep;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::lock::wait_queue::position_from_counts_ahead;
+use crate::machine::pool::PoolClass;
 use crate::machine::store::records::{Grant, Lock, Session};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::work_queue::ChannelSearch;
@@ -107,7 +108,15 @@ impl Machine {
             ClaimPlan::Wait => {
                 let known = existing_locks(&found, &acquire.parts);
                 let is_any = acquire.any.is_some() || acquire.has_pool_options();
-                self.dry_run_queued_claim(queue_key, None, &known, is_any)
+                let mut queued = self.dry_run_queued_claim(queue_key, None, &known, is_any);
+                if let DryRun::Wait { position, .. } = &mut queued
+                    && let Some(class) = PoolClass::of(&command.principal, acquire)
+                {
+                    *position = self
+                        .position_in_class(zone, &class, queue_key)
+                        .max(*position);
+                }
+                queued
             }
         })
     }

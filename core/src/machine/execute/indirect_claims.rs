@@ -87,7 +87,7 @@ impl Machine {
         let found = self.locks.find(zone, part.key.as_bytes());
         let (_, n, capacity) = part.mode.to_hash_fields();
         match found.filter(|at| self.queues.is_held_or_awaited(self.locks.at(*at))) {
-            None => n <= capacity,
+            None => n <= capacity && !self.is_kept_for_pool(zone, part.key.as_bytes(), queue_key),
             Some(at) if is_limit_counter(part.key.as_bytes()) => {
                 self.locks.permits_taken(at) + u64::from(n) <= u64::from(capacity)
                     && self.is_first_in_queue(queue_key, at)
@@ -503,7 +503,7 @@ impl Machine {
         }
         let mut next: Option<Ref<QueueEntry>> = ticket.entries;
         while let Some(entry) = next {
-            next = self.remove_queue_entry(entry, false, zone);
+            next = self.remove_queue_entry(entry);
         }
         for claimed in self.ensure_lock_records(zone, parts).into_iter().rev() {
             next = Some(self.add_queue_entry(at, claimed, next));

@@ -140,11 +140,14 @@ impl Machine {
     /// The first state of the group `genesis`, from a snapshot of its source. It is the same on all
     /// founders. `None` if the snapshot has no zones that are paused for this group.
     pub fn into_moved_group(mut self, genesis: &SharedConfig) -> Option<Self> {
-        self.shared = self
+        let shared = self
             .shared
             .for_move_target(genesis, self.applied, self.stamp)?;
+        let old = core::mem::replace(&mut self.shared, shared);
         self.remove_all_departed_zones();
         self.forget_servers();
+        self.review_eligibility_after(&old);
+        self.schedule_requested_sweeps();
         Some(self)
     }
 }

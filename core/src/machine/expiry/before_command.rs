@@ -30,12 +30,12 @@ use alloc::vec::Vec;
 const LIVE_SKIPPED_MAX: usize = 64;
 
 impl Operation {
-    /// Whether the command may need a long search: for a deadlock because it waits, for a channel, or
-    /// for the claims that a change of limits concerns.
+    /// Whether the command may need a long search: for a deadlock because it waits, for a channel or a
+    /// device, or for the claims that a change of limits concerns.
     fn needs_costly_search(&self) -> bool {
         matches!(
             self,
-            Self::Acquire(Acquire { wait_ms: 1.., .. })
+            Self::Acquire(Acquire { wait_ms: 1.., .. } | Acquire { pool: Some(_), .. })
                 | Self::Convert(Convert { wait_ms: 1.., .. })
                 | Self::SetLimit { .. }
                 | Self::SetRateLimit { .. }
@@ -196,7 +196,7 @@ impl Machine {
     }
 
     /// Whether a zone can have expired records. Before zones take turns, each is behind if one is.
-    fn has_expiry_backlog_in(&self, zone: ZoneId) -> bool {
+    pub(in crate::machine) fn has_expiry_backlog_in(&self, zone: ZoneId) -> bool {
         if self.level < Level::SENDER_TIME {
             return self.has_expiry_backlog();
         }

@@ -19,6 +19,8 @@ pub enum UnfinishedWork {
     LimitReview,
     /// The waiting claims of a zone are reviewed after a change of taints.
     TaintReview,
+    /// The devices of a zone are shown to the claims for pools.
+    DeviceSweep,
     /// The waiting claims are checked after a right or a server was taken away.
     ClaimRecheck,
 }
@@ -79,6 +81,7 @@ impl Machine {
             DeferredTask::Session(_) => UnfinishedWork::Session,
             DeferredTask::Review(_) => UnfinishedWork::LimitReview,
             DeferredTask::TaintReview(_) => UnfinishedWork::TaintReview,
+            DeferredTask::DeviceSweep(_) => UnfinishedWork::DeviceSweep,
         });
         deferred.chain(self.recheck.map(|_| UnfinishedWork::ClaimRecheck))
     }
@@ -89,7 +92,9 @@ impl Machine {
             _ if self.level < Level::SENDER_TIME => ZoneId::default(),
             DeferredTask::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
             DeferredTask::Session(at) => self.sessions.at(at).zone,
-            DeferredTask::Review((zone, _)) | DeferredTask::TaintReview(zone) => zone,
+            DeferredTask::Review((zone, _))
+            | DeferredTask::TaintReview(zone)
+            | DeferredTask::DeviceSweep(zone) => zone,
         };
         self.deferred.push(zone, work);
     }
@@ -123,6 +128,7 @@ impl Machine {
                 DeferredTask::Queue(queue) => self.resume_postponed_queue(queue, events),
                 DeferredTask::Review(limit) => self.continue_limit_review(limit, events),
                 DeferredTask::TaintReview(zone) => self.continue_taint_review(zone, events),
+                DeferredTask::DeviceSweep(zone) => self.continue_sweep(zone, events),
             }
             // A queue may have nothing to serve any more, and still takes time.
             if self.level >= Level::SENDER_TIME {

@@ -31,11 +31,12 @@ impl Machine {
     /// Checks every invariant. It walks the whole state.
     pub fn audit(&self) -> Result<(), Violation> {
         self.audit_restored()?;
+        self.audit_dispatch()?;
         self.audit_indirect_waits()
     }
 
-    /// Checks what holds after any snapshot that is accepted. That is all but one invariant: to find
-    /// a worker that waits without a reason, a restore would have to search all channels for each.
+    /// Checks what holds after any snapshot that is accepted. That is all but two invariants: to find
+    /// a claim that waits without a reason, a restore would have to search all channels or devices for each.
     pub fn audit_restored(&self) -> Result<(), Violation> {
         self.audit_stored_state()?;
         self.audit_derived_data()
@@ -168,7 +169,8 @@ impl Machine {
         )?;
         let queues = self.queues.iter().filter(|(_, it)| it.is_deferred).count();
         ensure(
-            queues + over + self.reviews.len() + self.taint_reviews.len() == self.deferred.len(),
+            queues + over + self.reviews.len() + self.taint_reviews.len() + self.sweeps.len()
+                == self.deferred.len(),
             "a line that can be served is being worked on",
         )
     }

@@ -1,9 +1,11 @@
 //! Applies a claim for locks: grants it at once, or puts it into the wait queues.
 
+use super::booking::{BookingName, BookingState};
 use super::claim_plan::{ClaimPlan, ClaimPlanInput};
 use super::grant::{ClaimedLock, GrantTerms};
 use crate::base::collections::record_table::Ref;
 use crate::machine::delivery::request_dedup::RequestSource;
+use crate::machine::pool::PoolTerms;
 use crate::machine::store::records::{Grant, GrantOptions, RequestOutcome, Session, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::{LogPosition, Machine};
@@ -14,7 +16,45 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 impl Machine {
-    pub(in crate::machine) fn execute_acquire(
+    pub(in crate::machine) fn execute_claim(
+        &mut self,
+        origin: LogPosition,
+        command: &Command,
+        acquire: &Acquire,
+        from: RequestSource,
+        events: &mut Vec<Event>,
+    ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
+        let zone = command.zone;
+        self.check_booking_is_new(command)?;
+        let mut visits = self.limits.deadlock_visits;
+        let fresh = self.refresh_candidates(origin, command, acquire, &mut visits);
+        self.spend_deadlock_visits(visits);
+        let acquire = &*fresh?;
+        let open = self.narrow_any_of_claim(zone, &command.principal, acquire);
+        let done = open.and_then(|open| self.execute_acquire(origin, command, &open, from, events));
+        match &done {
+            Ok((_, Some(RequestOutcome::Waiting(ticket)))) => {
+                self.record_tolerations(*ticket, acquire);
+                if acquire.pool.is_some() {
+                    self.apply_taints_to_ticket(*ticket, events);
+                }
+            }
+            Err(Refusal::Held { .. }) if self.may_device_become_free(zone, acquire) => {
+                return Err(Refusal::Outdated);
+            }
+            Err(refusal) => self.count_refused_claim(command, acquire, from, refusal),
+            Ok(_) => {}
+        }
+        if done.is_ok()
+            && let Some(name) = BookingName::of(command)
+            && let Some(request) = from.keyed_request()
+        {
+            self.requests.set_booking(request, name);
+        }
+        done
+    }
+
+    fn execute_acquire(
         &mut self,
         origin: LogPosition,
         command: &Command,
@@ -98,6 +138,8 @@ impl Machine {
             requested: None,
             value: acquire.value.as_deref().map(Box::from),
             user: self.ensure_user_record(command),
+            pool: PoolTerms::of(&command.principal, acquire),
+            booking: acquire.detached.then_some(BookingState::Waiting),
         }
     }
 

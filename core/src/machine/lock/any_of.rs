@@ -80,7 +80,13 @@ impl Machine {
             let is_open = |part: &&Part| check(&one(part)).is_ok();
             let open = acquire.parts.iter().filter(is_open).cloned();
             let open = LockSet::new(open.collect()).ok();
-            let open = open.filter(|it| it.count() >= wanted).ok_or(refusal)?;
+            let open = open.filter(|it| it.count() >= wanted).ok_or_else(|| {
+                // An owner's other devices are rarely why it gets none of a pool.
+                let refusals = acquire.parts.iter().filter_map(|it| check(&one(it)).err());
+                let mut quotas = refusals
+                    .filter(|it| acquire.pool.is_some() && matches!(it, Refusal::UserFull(_)));
+                quotas.next().unwrap_or(refusal)
+            })?;
             choice.parts = open;
             // The index of the first lock to try counts all locks that the client named.
             let from = usize::from(from) % acquire.parts.count();
@@ -90,7 +96,7 @@ impl Machine {
         if has_counts {
             choice.count = u8::try_from(wanted).ok();
         }
-        if choice.parts.count() == wanted {
+        if choice.parts.count() == wanted && choice.pool.is_none() {
             choice.any = None;
         }
         Ok(Cow::Owned(choice))
@@ -99,6 +105,7 @@ impl Machine {
     /// The first locks that a claim for any can get at once, in its own order.
     pub(in crate::machine) fn first_free_locks(
         &self,
+        zone: ZoneId,
         queue_key: QueueKey,
         acquire: &Acquire,
         found: &[Option<Ref<Lock>>],
@@ -108,9 +115,11 @@ impl Machine {
         let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
         let round = parts.iter().cycle().skip(from % count).take(count);
         let free = round.filter(|(part, lock)| {
-            lock.is_none_or(|lock| {
-                self.can_take_lock_now(queue_key, ClaimedLock::new(lock, part.mode))
-            })
+            self.can_take_found_lock(zone, queue_key, part, **lock)
+                && acquire
+                    .pool
+                    .as_ref()
+                    .is_none_or(|it| self.is_in_pool(zone, it, part.key.as_bytes()))
         });
         let wanted = acquire.wanted_count();
         let chosen = free.take(wanted).map(|(part, _)| Part::clone(part));
@@ -140,7 +149,14 @@ impl Machine {
         }
         let queue_key = ticket.queue_key();
         let is_free = |it: &ClaimedLock| !is_passed(it) && self.can_take_lock_now(queue_key, *it);
-        let usable = passed.chain(self.claimed_locks(ticket).filter(is_free));
+        let first = ticket
+            .pool_terms()
+            .map_or(0, |it| usize::from(it.first_choice));
+        let round = self
+            .claimed_locks(ticket)
+            .skip(first)
+            .chain(self.claimed_locks(ticket).take(first));
+        let usable = passed.chain(round.filter(is_free));
         let chosen = PerLock::from_iter(usable.take(ticket.wanted_count()).map(|it| it.lock));
         (chosen.len() == ticket.wanted_count()).then_some(chosen)
     }
@@ -173,7 +189,11 @@ impl Machine {
 
     /// Takes a claim for any out of the queues of some of its locks, but not of all. The caller must then
     /// call [`Self::serve_marked_locks`].
-    pub(super) fn leave_queues(&mut self, at: Ref<Ticket>, is_left: impl Fn(Ref<Lock>) -> bool) {
+    pub(in crate::machine) fn leave_queues(
+        &mut self,
+        at: Ref<Ticket>,
+        is_left: impl Fn(Ref<Lock>) -> bool,
+    ) {
         self.record_ticket_event_filtered(
             at,
             LockEventKind::Left,
@@ -181,13 +201,12 @@ impl Machine {
             &is_left,
         );
         let ticket = self.tickets.at(at);
-        let zone = ticket.zone;
         let entries = self.queues.entries_of(ticket).map(|(at, _)| at);
         let mut entries: Vec<Ref<QueueEntry>> = entries.collect();
         entries.retain(|entry| {
             let stays = !is_left(self.lock_of_queue_entry(*entry));
             if !stays {
-                self.remove_queue_entry(*entry, false, zone);
+                self.remove_queue_entry(*entry);
             }
             stays
         });
@@ -201,7 +220,8 @@ impl Machine {
         let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.other_locks));
         let taints = self.tickets.at(at).taints.as_ref();
         let has_skipped = taints.is_some_and(|it| !it.skipped_locks.is_empty());
-        if self.join_queues(at, others) || has_skipped {
+        let is_for_pool = self.tickets.at(at).pool_class().is_some();
+        if self.join_queues(at, others) || has_skipped || is_for_pool {
             self.tickets
                 .update(at, |ticket| ticket.set_any_of_claim(true));
         }
@@ -210,6 +230,15 @@ impl Machine {
     /// Adds a claim for any to the queues of more locks, and returns whether there was one. It drops locks
     /// that are shared in another way by then, and those for which the zone has no room.
     pub(super) fn join_queues(&mut self, at: Ref<Ticket>, parts: Vec<Part>) -> bool {
+        self.join_queues_while(at, parts, Self::has_room_for_entry)
+    }
+
+    pub(in crate::machine) fn join_queues_while(
+        &mut self,
+        at: Ref<Ticket>,
+        parts: Vec<Part>,
+        has_room: impl Fn(&Self, &Ticket) -> bool,
+    ) -> bool {
         let zone = self.tickets.at(at).zone;
         let before = self.queues.entries_of(self.tickets.at(at));
         let mut entries: Vec<Ref<QueueEntry>> = before.map(|(at, _)| at).collect();
@@ -217,7 +246,7 @@ impl Machine {
         for part in parts {
             let found = self.locks.find(zone, part.key.as_bytes());
             let is_open = found.is_none_or(|lock| self.check_sharing_kind(lock, part.mode).is_ok());
-            if is_open && self.exceeded_zone_limit(zone, 1, false).is_none() {
+            if is_open && has_room(self, self.tickets.at(at)) {
                 let lock = self.ensure_lock_record(zone, found, &part);
                 entries.push(self.add_queue_entry(at, ClaimedLock::new(lock, part.mode), None));
                 joined.push(lock);

@@ -44,6 +44,7 @@ impl Acquire {
             any: None,
             count: None,
             search_hash: None,
+            pool: None,
             ..self.clone()
         }
     }
@@ -72,20 +73,19 @@ impl Machine {
         for (lock, part) in found.iter().zip(acquire.parts.iter()) {
             lock.map_or(Ok(()), |lock| self.check_sharing_kind(lock, part.mode))?;
         }
-        if let Some(parts) = self.first_free_locks(queue_key, acquire, found) {
+        if let Some(parts) = self.first_free_locks(zone, queue_key, acquire, found) {
             return Ok(ClaimPlan::OneOf(parts));
         }
         let known = existing_locks(found, &acquire.parts);
         let is_any = acquire.any.is_some();
+        let mut parts = acquire.parts.iter().zip(found);
         let free = !is_any
-            && known
-                .iter()
-                .all(|claimed| self.can_take_lock_now(queue_key, *claimed));
+            && parts.all(|(part, lock)| self.can_take_found_lock(zone, queue_key, part, *lock));
         if !free && acquire.wait_ms == 0 {
             let by = self.blocking_holders(queue_key, None, known.into_iter());
             return Err(Refusal::Held { by });
         }
-        if let Some(quota) = self.exceeded_zone_limit(zone, acquire.parts.count(), free) {
+        if let Some(quota) = self.zone_limit_exceeded_by(zone, acquire, free) {
             return Err(Refusal::Quota { what: quota });
         }
         if let Some(allowance) = self.user_allowance(zone, claim.user) {
@@ -94,7 +94,7 @@ impl Machine {
         if free {
             return Ok(ClaimPlan::Free);
         }
-        if !is_any {
+        if !is_any || acquire.parts.count() == acquire.wanted_count() {
             let new_claim = NewClaim {
                 queue_key,
                 session: claim.session,

@@ -179,6 +179,7 @@ impl Machine {
         changes: &[ClaimedLock],
         events: &mut Vec<Event>,
     ) -> Answer {
+        self.on_lease_changing(at);
         let is_changed = |lock| changes.iter().any(|claimed| claimed.lock == lock);
         let mut next = self.grants.at(at).holds;
         while let Some(hold_at) = next {

@@ -17,7 +17,7 @@ use crate::protocol::answer::{self, Blocker, Event, Refusal};
 use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::{Key, is_limit_counter};
 use crate::protocol::lock_event::LockEventKind;
-use crate::protocol::lock_set::LockSet;
+use crate::protocol::lock_set::{LockSet, Part};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -214,8 +214,7 @@ impl Machine {
         self.detach_grant_from_holder(at, events);
         let user = self.grants.at(at).user;
         if user.is_some() {
-            self.users
-                .subtract_from_lock_count(user, self.grant_quota_count(at));
+            self.return_user_quota(user, self.grant_quota_count(at));
         }
         let freed = |lock| self.marked_locks.push_back(lock);
         self.grants.remove(at, &mut self.locks, freed);
@@ -227,6 +226,7 @@ impl Machine {
         at: Ref<Grant>,
         events: &mut Vec<Event>,
     ) {
+        self.on_lease_changing(at);
         if let Some(ticket) = self.tickets.conversion_of(at) {
             self.refuse_ticket(ticket, Refusal::NotHeld, events);
         }
@@ -253,12 +253,14 @@ impl Machine {
         while let Some(lock_at) = self.marked_locks.pop_front() {
             // The lock may have been removed since. If another one has its slot, that is served
             // without need.
-            let Some(lock) = self.locks.try_at(lock_at) else {
+            if self.locks.try_at(lock_at).is_none() {
                 continue;
-            };
-            if let Some(queue) = lock.queue {
+            }
+            let cost = self.dispatch_device(lock_at, events);
+            if let Some(queue) = self.locks.at(lock_at).queue {
                 self.serve_queue(queue, dead_are_free, events);
             }
+            self.spend_lock_budget(cost);
             self.searches.is_resumed = false;
             if self.workers.is_empty() {
                 self.locks.remove_if_unused(lock_at, &mut self.queues);
@@ -269,7 +271,7 @@ impl Machine {
     }
 
     /// Some of the holders that block a claim, except the grant that it converts. Locks that the
-    /// claim could get at once are left out.
+    /// claim could get at once are left out. A claim for a pool that keeps one idle follows, without a fence.
     pub(in crate::machine) fn blocking_holders(
         &self,
         queue_key: QueueKey,
@@ -278,6 +280,12 @@ impl Machine {
     ) -> Vec<Blocker> {
         let mut blockers: Vec<Blocker> = Vec::new();
         let held = claimed.filter(|claimed| !self.can_take_lock_now(queue_key, *claimed));
+        let mut kept_for = None;
+        let held = held.inspect(|it| {
+            kept_for = kept_for
+                .take()
+                .or_else(|| self.pool_claim_as_blocker(it.lock))
+        });
         let sought = held.flat_map(|claimed| self.grants.holders(self.locks.at(claimed.lock)));
         let others = sought.filter(|(_, hold)| Some(hold.grant) != converts);
         for (grant, hold) in others.take(BLOCKERS_SOUGHT_MAX) {
@@ -286,6 +294,8 @@ impl Machine {
                 blockers.push(self.hold_as_blocker(grant, hold, self.stamp));
             }
         }
+        blockers.extend(kept_for);
+        blockers.truncate(BLOCKERS_SHOWN_MAX);
         blockers
     }
 
@@ -351,6 +361,21 @@ impl Machine {
         let lock = self.locks.at(claimed.lock);
         self.is_first_in_queue(queue_key, claimed.lock)
             && self.can_lock_admit_mode(lock, claimed.packed_mode, claimed.held_mode)
+            && !self.is_kept_for_pool(lock.zone, &lock.key, queue_key)
+    }
+
+    /// The same for a lock that may have no record.
+    pub(in crate::machine) fn can_take_found_lock(
+        &self,
+        zone: ZoneId,
+        queue_key: QueueKey,
+        part: &Part,
+        found: Option<Ref<Lock>>,
+    ) -> bool {
+        match found {
+            Some(lock) => self.can_take_lock_now(queue_key, ClaimedLock::new(lock, part.mode)),
+            None => !self.is_kept_for_pool(zone, part.key.as_bytes(), queue_key),
+        }
     }
 
     /// The holder's name to show.

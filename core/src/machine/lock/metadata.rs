@@ -250,6 +250,9 @@ impl Machine {
         let has_new_taints = old.map_or(!new.taints.is_empty(), |old| {
             old.taints != new.taints || old.refusing_taints != new.refusing_taints
         });
+        let has_new_labels = old.map_or(!new.labels.is_empty(), |old| old.labels != new.labels);
+        let affects_pools = (has_new_labels || has_new_taints)
+            && (self.has_pool_claims(new.zone) || self.is_sweeping(new.zone));
         let old = old.map(|old| old.version);
         let version = new.version;
         if has_new_taints {
@@ -263,7 +266,12 @@ impl Machine {
             self.items
                 .clear_worker_verdicts(command.zone, write.key.as_bytes());
         }
-        if has_new_taints {
+        if affects_pools {
+            self.tickets.request_sweep(command.zone);
+            self.marked_locks
+                .extend(self.locks.find(command.zone, write.key.as_bytes()));
+        }
+        if has_new_taints || affects_pools {
             self.begin_taint_review(command.zone, events);
         }
         self.serve_workers_of_channel(command.zone, &write.key, events);

@@ -60,11 +60,13 @@ impl Machine {
         {
             lease = before;
         }
+        self.on_lease_changing(at);
         self.grants.update(at, |grant| {
             if let Some(expiry) = grant.expiry_mut() {
                 *expiry = Expiry::Lease(lease);
             }
         });
+        self.on_lease_changing(at);
         let left = |end: ClusterTime| millis_rounded_down(end.since(clock));
         let revoked_ms = self.grants.at(at).revoked_until().map(left);
         let capped = |ms: u64| ms.min(revoked_ms.unwrap_or(u64::MAX));

@@ -6,7 +6,8 @@
 //! | for any of several locks | leaves the queue of that lock; it is set aside if fewer than its count are left |
 //! | with an offer | loses the offer |
 //!
-//! When the taint is removed, the claim has its old turn again.
+//! When the taint is removed, the claim has its old turn again. Whatever else excludes a lock for a while acts
+//! like a taint (`pool/eligibility.rs`).
 //!
 //! A review visits the claims of the zone, a bounded number in each entry (rule 42). It cannot visit only
 //! the queue of the lock: a prefix has any number of them, and claims for any have left theirs. Meanwhile a
@@ -63,7 +64,7 @@ impl Ticket {
         self.is_passed_over() || self.is_blocked_by_taint()
     }
 
-    fn set_blocked_by_taint(&mut self, is_blocked: bool) {
+    pub(super) fn set_blocked_by_taint(&mut self, is_blocked: bool) {
         if let Some(taints) = &mut self.taints {
             taints.is_blocked = is_blocked;
         }
@@ -117,11 +118,17 @@ impl Machine {
         };
         let awaited = taints.is_blocked.then(|| self.requested_lock_set(ticket));
         let awaited = awaited.iter().flat_map(LockSet::iter);
-        let tainted = awaited.filter(|it| self.is_part_tainted(ticket.zone, it, &taints.tolerated));
-        tainted
-            .chain(&taints.skipped_locks)
-            .map(|it| it.key.clone())
-            .collect()
+        let candidates = awaited.chain(&taints.skipped_locks);
+        let tainted =
+            candidates.filter(|it| self.is_part_tainted(ticket.zone, it, &taints.tolerated));
+        tainted.map(|it| it.key.clone()).collect()
+    }
+
+    /// Whether a claim is set aside for a taint, and not for something that acts like one.
+    pub(in crate::machine) fn waits_for_taint(&self, ticket: &Ticket) -> bool {
+        let has_other_reasons = ticket.pool_class().is_some() || ticket.is_detached();
+        ticket.is_blocked_by_taint()
+            && (!has_other_reasons || self.taints_against_ticket(ticket).is_some())
     }
 
     /// The taints for which a waiting claim is refused. If it stayed, it would run after the claims
@@ -131,7 +138,9 @@ impl Machine {
             .taints
             .as_ref()
             .filter(|_| !ticket.began_as_any_of_claim())?;
-        let mut keys = self.requested_lock_keys(ticket);
+        let mut keys = self
+            .requested_lock_keys(ticket)
+            .filter(|_| !ticket.is_detached());
         keys.find_map(|key| self.refusing_taints(ticket.zone, key, &taints.tolerated))
     }
 
@@ -154,26 +163,18 @@ impl Machine {
         let Some(taints) = &ticket.taints else {
             return false;
         };
-        let has_tainted_lock = self.taints_against_ticket(ticket).is_some();
+        let has_tainted_lock = self.has_excluded_lock(ticket);
         if ticket.offered {
             return has_tainted_lock || self.is_offered_channel_tainted(ticket);
         }
         if !ticket.is_any_of_claim() {
             return has_tainted_lock != taints.is_blocked || self.taints_refusing(ticket).is_some();
         }
-        let is_open = |key: &[u8]| {
-            let found = self.untolerated_taints(ticket.zone, key, &taints.tolerated);
-            found.is_none()
-        };
-        let mut skipped = taints.skipped_locks.iter();
-        skipped.any(|it| is_open(it.key.as_bytes()))
-            || match taints.is_blocked {
-                true => {
-                    let open = self.requested_lock_keys(ticket).filter(|key| is_open(key));
-                    open.count() >= ticket.wanted_count()
-                }
-                false => has_tainted_lock,
-            }
+        let mut skipped = taints.skipped_locks.iter().map(|it| it.key.as_bytes());
+        skipped.any(|key| {
+            !self.is_lock_excluded(ticket, key) || self.has_booking_lost_device(ticket, key)
+        }) || taints.is_blocked == self.has_enough_candidates(ticket)
+            || !taints.is_blocked && has_tainted_lock
     }
 
     /// Like [`Self::has_outdated_taints`], and cheap if no review is running.
@@ -240,15 +241,16 @@ impl Machine {
         let Some(mut taints) = self.tickets.at(at).taints.clone() else {
             return true;
         };
-        let is_tainted =
-            |machine: &Self, part: &Part| machine.is_part_tainted(zone, part, &taints.tolerated);
+        let is_tainted = |machine: &Self, part: &Part| {
+            machine.is_lock_excluded(machine.tickets.at(at), part.key.as_bytes())
+        };
         let mut skipped = take(&mut taints.skipped_locks);
         let repaired = skipped.extract_if(.., |it| !is_tainted(self, it)).collect();
         self.join_queues(at, repaired);
         let awaited = self.requested_lock_set(self.tickets.at(at));
         let tainted = awaited.iter().filter(|it| is_tainted(self, it));
         let tainted: Vec<Part> = tainted.cloned().collect();
-        let has_open_lock = awaited.count() - tainted.len() >= self.tickets.at(at).wanted_count();
+        let has_open_lock = self.has_enough_candidates(self.tickets.at(at));
         if has_open_lock {
             let find = |it: &Part| self.locks.find(zone, it.key.as_bytes());
             let left: Vec<Ref<Lock>> = tainted.iter().filter_map(find).collect();
@@ -256,6 +258,7 @@ impl Machine {
             skipped.extend(tainted);
             skipped.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         }
+        skipped.retain(|it| !self.has_booking_lost_device(self.tickets.at(at), it.key.as_bytes()));
         taints.skipped_locks = skipped;
         self.tickets
             .update(at, |ticket| ticket.taints = Some(taints));
@@ -288,6 +291,16 @@ impl Machine {
             self.taint_reviews.insert(zone, TaintReview::default());
             self.budget.allow_at_least_one_lock();
             self.continue_taint_review(zone, events);
+        }
+    }
+
+    /// Like [`Self::begin_taint_review`], in the middle of another change.
+    pub(in crate::machine) fn schedule_taint_review(&mut self, zone: ZoneId) {
+        if let Some(running) = self.taint_reviews.get_mut(&zone) {
+            running.needs_rerun |= running.last_checked > TicketId::default();
+        } else {
+            self.taint_reviews.insert(zone, TaintReview::default());
+            self.defer_work(DeferredTask::TaintReview(zone));
         }
     }
 

@@ -34,6 +34,10 @@ impl Machine {
         self.refresh_and_find_lock(zone, key, events);
         let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
         self.narrow_ticket(ticket, Some(grant));
+        if self.tickets.at(ticket).is_blocked_by_taint() {
+            // Only a long lease has set it aside.
+            self.update_and_requeue_ticket(ticket, |it| it.set_blocked_by_taint(false));
+        }
         self.record_explained_grant_event(
             grant,
             LockEventKind::Released,
@@ -93,6 +97,9 @@ impl Machine {
         }
         if let Some(taints) = self.taints_against_ticket(ticket) {
             return Err(Refusal::Tainted { taints });
+        }
+        if self.has_excluded_lock(ticket) {
+            return Err(Refusal::NoSuchTicket);
         }
         if let Some(owned) = self.ticket_owned_refusal(ticket, Some(grant)) {
             return Err(owned);

@@ -84,13 +84,26 @@ impl Machine {
     pub(in crate::machine) fn ticket_queue_position(&self, ticket: &Ticket) -> u64 {
         let entries = self.queues.entries_of(ticket);
         let before = entries.map(|(at, _)| u64::from(self.queues.rank(at)));
-        position_from_counts_ahead(before, ticket.began_as_any_of_claim())
+        let position = position_from_counts_ahead(before, ticket.began_as_any_of_claim());
+        let in_class = ticket
+            .pool_class()
+            .map(|it| self.position_in_class(ticket.zone, it, ticket.queue_key_when_connected()));
+        position.max(in_class.unwrap_or(0))
     }
 
     /// The answer to a claim that waits.
     pub(in crate::machine) fn queued_answer(&self, ticket: &Ticket) -> Answer {
-        let (ticket, position) = (ticket.id, self.ticket_queue_position(ticket));
-        Answer::Queued { ticket, position }
+        let position = self.ticket_queue_position(ticket);
+        match ticket.is_detached() {
+            true => Answer::BookingQueued {
+                ticket: ticket.id,
+                position,
+            },
+            false => Answer::Queued {
+                ticket: ticket.id,
+                position,
+            },
+        }
     }
 
     pub(in crate::machine) fn ticket_of_queue_entry(&self, at: Ref<QueueEntry>) -> &Ticket {
@@ -458,25 +471,22 @@ impl Machine {
     ) -> Ticket {
         self.record_ticket_event(at, LockEventKind::Left, explanation);
         let ticket = self.tickets.at(at);
-        self.users
-            .subtract_from_lock_count(ticket.user(), self.ticket_quota_count(ticket));
-        let ticket = self.tickets.remove(at, &mut self.sessions);
         let mut next = ticket.entries;
-        while let Some(at) = next {
-            next = self.remove_queue_entry(at, ticket.offered, ticket.zone);
+        self.return_user_quota(ticket.user(), self.ticket_quota_count(ticket));
+        while let Some(entry) = next {
+            next = self.remove_queue_entry(entry);
         }
-        ticket
+        self.tickets.remove(at, &mut self.sessions)
     }
 
     /// Removes a queue entry. Returns the claim's entry for its next lock.
     pub(in crate::machine) fn remove_queue_entry(
         &mut self,
         at: Ref<QueueEntry>,
-        offered: bool,
-        zone: ZoneId,
     ) -> Option<Ref<QueueEntry>> {
-        self.unlink_queue_entry(at, offered);
-        self.queues.remove(at, zone)
+        let ticket = self.queues.entry(at).ticket;
+        self.unlink_queue_entry(at, self.tickets.at(ticket).offered);
+        self.queues.remove(at, self.tickets.at(ticket))
     }
 
     /// The entries of a queue, in order.

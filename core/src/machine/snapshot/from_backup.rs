@@ -169,6 +169,7 @@ impl Machine {
             self.refuse_ticket(at, Refusal::Cancelled, events);
         }
         self.serve_marked_locks(false, events);
+        self.schedule_requested_sweeps();
         self.run_deferred_work(events);
         let sessions: Vec<_> = self.sessions.iter().map(|(at, _)| at).collect();
         for at in sessions {

@@ -3,6 +3,7 @@
 
 use super::history_state::{read_refusal_rows, write_refusal_rows};
 use super::limit_reviews::{read_limit_review, write_limit_review};
+use super::pools;
 use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
 use super::taints::{read_taint_review, write_taint_review};
 use crate::base::feature_level::Level;
@@ -109,7 +110,7 @@ pub(super) fn write_global_state(
     machine
         .recheck
         .iter()
-        .for_each(|it| write_recheck_pass(to, it));
+        .for_each(|it| write_recheck_pass(to, machine, it));
     for work in deferred {
         write_deferred_task(to, machine, *work);
     }
@@ -344,11 +345,16 @@ fn write_deferred_task(to: &mut StateWriter<'_>, machine: &Machine, work: Deferr
             to.u8(5);
             write_taint_review(to, machine, zone);
         }
+        DeferredTask::DeviceSweep(zone) => {
+            to.u8(6);
+            pools::write_sweep(to, machine, zone);
+        }
     }
 }
 
-fn write_recheck_pass(to: &mut StateWriter<'_>, recheck: &RecheckPass) {
+fn write_recheck_pass(to: &mut StateWriter<'_>, machine: &Machine, recheck: &RecheckPass) {
     to.u8(RECHECK);
+    pools::write_removed_users(to, &machine.removed_users);
     to.bool(recheck.rights_lost);
     to.bool(recheck.servers_lost);
     to.u64(recheck.end_id.get());
@@ -378,11 +384,13 @@ pub(super) fn read_deferred_task(
         RECHECK
             if from.version >= 13 && machine.recheck.is_none() && machine.deferred.is_empty() =>
         {
+            machine.removed_users = pools::read_removed_users(from)?;
             machine.recheck = Some(read_recheck_pass(from)?);
             return Ok(());
         }
         3 if from.version >= 13 => read_limit_review(from, machine)?,
         5 if from.version >= 14 => read_taint_review(from, machine)?,
+        6 if from.version >= 16 => pools::read_sweep(from, machine)?,
         other => {
             return from.invalid_value_error(
                 1,

@@ -6,6 +6,7 @@
 use super::history_state::{read_taint_origins, write_taint_origins};
 use super::limits_and_items::{read_requested_locks, write_requested_locks};
 use super::operator_cause::{read_operator_cause, write_operator_cause};
+use super::pools;
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::taints::{read_ticket_taints, write_ticket_taints};
 use super::users::{read_owner, read_user_ref, write_owner, write_user_ref};
@@ -151,15 +152,18 @@ impl SnapshotRecord for KeyedRequest {
         to.u128(self.id.get());
         to.u64(self.hash);
         to.stamp(self.forget_at);
+        pools::write_booking_name(to, self.booking.as_deref());
         self.outcome.write_to(to);
     }
 
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
+        let zone = ZoneId::new(from.u32()?);
         Ok(Self {
-            zone: ZoneId::new(from.u32()?),
+            zone,
             id: RequestId::new(from.u128()?),
             hash: from.u64()?,
             forget_at: from.stamp()?,
+            booking: pools::read_booking_name(from, zone)?,
             outcome: RequestOutcome::read_from(from)?,
         })
     }
@@ -418,6 +422,8 @@ impl SnapshotRecord for Ticket {
         to.u32(self.zone.get());
         let plain = GrantOptions::plain();
         let options = self.options().unwrap_or(&plain);
+        pools::write_pool_terms(to, options.pool.as_deref());
+        pools::write_booking_state(to, options.booking);
         write_lifetime(to, options.lifetime);
         to.short_string(&options.holder);
         to.stamp(self.since);
@@ -462,6 +468,8 @@ impl SnapshotRecord for Ticket {
 
     fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
         let (id, zone) = (TicketId::new(from.u64()?), ZoneId::new(from.u32()?));
+        let pool = pools::read_pool_terms(from)?;
+        let booking = pools::read_booking_state(from)?;
         let (life, holder) = (read_lifetime(from)?, from.short_string(HOLDER_BYTES_MAX)?);
         let (since, deadline) = (from.stamp()?, from.stamp()?);
         let (offered, reentrant) = (from.bool()?, from.bool()?);
@@ -486,6 +494,8 @@ impl SnapshotRecord for Ticket {
             requested,
             value,
             user,
+            pool,
+            booking,
         };
         if converts.is_some() && options != GrantOptions::plain() {
             return from.invalid_value_error(

@@ -38,7 +38,9 @@ impl Machine {
                     session.is_some_and(|session| session.ending.is_some()) && over.insert(at.raw())
                 }
                 DeferredTask::Review(limit) => self.reviews.get(*limit).is_some(),
-                DeferredTask::TaintReview(zone) => self.zones.contains_key(zone),
+                DeferredTask::TaintReview(zone) | DeferredTask::DeviceSweep(zone) => {
+                    self.zones.contains_key(zone)
+                }
             };
             if !is_due_once {
                 return Err(Violation("what is left to do is there, and listed once"));

@@ -4,6 +4,7 @@ use super::zone_quota_usage::ZoneCounts;
 use crate::base::collections::hash_index::NameHasher;
 use crate::base::collections::named_table::NamedTable;
 use crate::base::collections::record_table::Ref;
+use crate::base::collections::sorted_index::{IndexPosition, SortedIndex};
 use crate::base::ids::ZoneId;
 use crate::base::lock_name_pairs::{PATH_START, escaped_path_prefix};
 use crate::machine::integrity::audit::{AuditResult, ensure};
@@ -11,6 +12,7 @@ use crate::machine::store::records::LockMetadata;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::ops::Bound;
 
 /// The locks that have data or a gate, whether they are held or not.
 #[derive(Debug, Default)]
@@ -19,6 +21,8 @@ pub(in crate::machine) struct Metadata {
     bytes: ZoneCounts,
     /// The records of the prefixes with taints, by their escaped text.
     tainted_prefixes: BTreeMap<ZoneId, BTreeMap<Box<[u8]>, Ref<LockMetadata>>>,
+    /// The records with labels, by zone and key.
+    devices: SortedIndex<LockMetadata>,
 }
 
 tables!(Metadata in metadata: NamedTable<LockMetadata> { LockMetadata in table });
@@ -62,16 +66,52 @@ impl Metadata {
         applying.map(|(_, at)| self.table.at(*at))
     }
 
-    fn index_prefix(&mut self, at: Ref<LockMetadata>) {
+    /// The locks of a zone that have labels, in the order of keys.
+    pub(crate) fn devices_from<'a>(
+        &'a self,
+        zone: ZoneId,
+        from: Bound<&[u8]>,
+    ) -> impl Iterator<Item = &'a LockMetadata> + use<'a> {
+        let all = self.devices.iter_from(self.seek_device(zone, from));
+        all.map(|at| self.table.at(at))
+            .take_while(move |it| it.zone == zone)
+    }
+
+    fn seek_device(&self, zone: ZoneId, from: Bound<&[u8]>) -> IndexPosition {
+        self.devices.seek(|at| {
+            let record = self.table.at(at);
+            record.zone < zone
+                || record.zone == zone
+                    && match from {
+                        Bound::Included(key) => *record.key < *key,
+                        Bound::Excluded(key) => *record.key <= *key,
+                        Bound::Unbounded => false,
+                    }
+        })
+    }
+
+    fn index_record(&mut self, at: Ref<LockMetadata>) {
         let record = self.table.at(at);
+        if !record.labels.is_empty() {
+            self.devices.insert(
+                self.seek_device(record.zone, Bound::Included(&record.key)),
+                at,
+            );
+        }
         if let Some(prefix) = record.tainted_prefix() {
             let of_zone = self.tainted_prefixes.entry(record.zone).or_default();
             of_zone.insert(prefix.into(), at);
         }
     }
 
-    fn unindex_prefix(&mut self, at: Ref<LockMetadata>) {
+    fn unindex_record(&mut self, at: Ref<LockMetadata>) {
         let record = self.table.at(at);
+        if !record.labels.is_empty() {
+            self.devices.remove(
+                self.seek_device(record.zone, Bound::Included(&record.key)),
+                at,
+            );
+        }
         if let Some(prefix) = record.tainted_prefix()
             && let Some(of_zone) = self.tainted_prefixes.get_mut(&record.zone)
         {
@@ -99,29 +139,31 @@ impl Metadata {
             new.zone,
             old.map_or(0, |at| self.table.at(at).quota_bytes()),
         );
-        old.into_iter().for_each(|at| self.unindex_prefix(at));
+        old.into_iter().for_each(|at| self.unindex_record(at));
         match (old, new.quota_bytes()) {
             (None, 0) => {}
             (None, _) => {
                 let at = self.table.insert(new);
-                self.index_prefix(at);
+                self.index_record(at);
             }
             (Some(at), 0) => _ = self.table.remove(at),
             (Some(at), _) => {
                 *self.table.at_mut(at) = new;
-                self.index_prefix(at);
+                self.index_record(at);
             }
         }
     }
 
     /// Builds index and counts, after a snapshot was read.
     pub(crate) fn rebuild(&mut self) -> AuditResult {
-        let mut prefixes = Vec::new();
+        let mut indexed = Vec::new();
         for (at, data) in self.table.iter() {
             self.bytes.add(data.zone, data.quota_bytes());
-            prefixes.extend(data.tainted_prefix().map(|_| at));
+            if data.tainted_prefix().is_some() || !data.labels.is_empty() {
+                indexed.push(at);
+            }
         }
-        prefixes.into_iter().for_each(|at| self.index_prefix(at));
+        indexed.into_iter().for_each(|at| self.index_record(at));
         ensure(
             self.table.rebuild_index(),
             "the data on a lock is found by its key",

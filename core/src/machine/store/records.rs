@@ -14,8 +14,10 @@ use crate::base::limits::{GRACE, GRACE_INTERVAL};
 use crate::base::time::ClusterTime;
 use crate::machine::delivery::session_connections::SessionConnections;
 use crate::machine::delivery::waiter_presence::WaiterPresence;
+use crate::machine::lock::booking::{BookingName, BookingState};
 use crate::machine::lock::owner::Owner;
 use crate::machine::lock::taint_review::TicketTaints;
+use crate::machine::pool::PoolTerms;
 use crate::machine::view::history::refusal_counts::RefusalRow;
 use crate::machine::view::history::taint_origins::TaintOrigin;
 use crate::protocol::answer::Answer;
@@ -237,6 +239,9 @@ pub(in crate::machine) struct GrantOptions {
     /// The value that the grant writes on its first lock.
     pub(in crate::machine) value: Option<Box<[u8]>>,
     pub(in crate::machine) user: Option<Ref<User>>,
+    pub(in crate::machine) pool: Option<Box<PoolTerms>>,
+    /// Set if the claim is detached.
+    pub(in crate::machine) booking: Option<BookingState>,
 }
 
 impl GrantOptions {
@@ -254,6 +259,8 @@ impl GrantOptions {
             requested: None,
             value: None,
             user: None,
+            pool: None,
+            booking: None,
         }
     }
 }
@@ -351,6 +358,8 @@ pub(in crate::machine) struct KeyedRequest {
     pub(in crate::machine) outcome: RequestOutcome,
     /// When the record is removed; never while its grant or ticket lives.
     pub(in crate::machine) forget_at: ClusterTime,
+    /// Set if this is the last detached claim of its owner for its target.
+    pub(in crate::machine) booking: Option<Box<BookingName>>,
 }
 
 /// What a retry is answered from.
@@ -394,6 +403,8 @@ pub(in crate::machine) enum DeferredTask {
     Review((ZoneId, u64)),
     /// Taints have changed, and the zone has claims that were not reviewed yet.
     TaintReview(ZoneId),
+    /// The zone has devices that were not shown to the claims for pools.
+    DeviceSweep(ZoneId),
 }
 
 /// The minimum for all ttls after a change of leader. What was valid when the new leader started

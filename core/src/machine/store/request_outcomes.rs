@@ -7,7 +7,9 @@ use crate::base::collections::record_table::Ref;
 use crate::base::ids::{RequestId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::machine::integrity::audit::{AuditResult, ensure};
+use crate::machine::lock::booking::BookingName;
 use crate::machine::store::records::{KeyedRequest, RequestOutcome};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 /// The requests with keys that are remembered, in all zones.
@@ -16,6 +18,7 @@ pub(in crate::machine) struct RequestOutcomes {
     table: NamedTable<KeyedRequest>,
     /// The number of requests that no grant or ticket needs any more.
     answers: ZoneCounts,
+    bookings: BTreeMap<BookingName, Ref<KeyedRequest>>,
 }
 
 tables!(RequestOutcomes in requests: NamedTable<KeyedRequest> { KeyedRequest in table });
@@ -26,8 +29,10 @@ fn is_expiry_scheduled(request: &KeyedRequest) -> bool {
 
 impl RequestOutcomes {
     pub(crate) fn new(hasher: NameHasher) -> Self {
-        let (table, answers) = (NamedTable::new(hasher), ZoneCounts::default());
-        Self { table, answers }
+        Self {
+            table: NamedTable::new(hasher),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn reserve(&mut self, requests: usize) {
@@ -47,7 +52,31 @@ impl RequestOutcomes {
             hash,
             outcome: RequestOutcome::Undecided,
             forget_at: ClusterTime::MAX,
+            booking: None,
         })
+    }
+
+    pub(crate) fn find_booking(&self, name: &BookingName) -> Option<&KeyedRequest> {
+        self.bookings.get(name).map(|at| self.table.at(*at))
+    }
+
+    pub(crate) fn has_bookings_in(&self, zone: ZoneId) -> bool {
+        let first = BookingName {
+            zone,
+            ..BookingName::default()
+        };
+        self.bookings
+            .range(first..)
+            .next()
+            .is_some_and(|(name, _)| name.zone == zone)
+    }
+
+    /// Lets a request be found as this booking, instead of an earlier one.
+    pub(crate) fn set_booking(&mut self, at: Ref<KeyedRequest>, name: BookingName) {
+        if let Some(earlier) = self.bookings.insert(name.clone(), at) {
+            self.table.at_mut(earlier).booking = None;
+        }
+        self.table.at_mut(at).booking = Some(name.into());
     }
 
     pub(crate) fn outcome_mut(&mut self, at: Ref<KeyedRequest>) -> &mut RequestOutcome {
@@ -64,7 +93,11 @@ impl RequestOutcomes {
 
     /// Forgets a request, because its time is over.
     pub(crate) fn remove_expired(&mut self, at: Ref<KeyedRequest>) {
-        self.answers.subtract(self.table.remove(at).zone, 1);
+        let request = self.table.remove(at);
+        self.answers.subtract(request.zone, 1);
+        if let Some(name) = request.booking {
+            self.bookings.remove(&name);
+        }
     }
 
     fn expiring_requests(&self) -> impl Iterator<Item = (Ref<KeyedRequest>, &KeyedRequest)> {
@@ -78,6 +111,13 @@ impl RequestOutcomes {
         let finals: Vec<Ref<KeyedRequest>> = self.expiring_requests().map(|(at, _)| at).collect();
         for at in finals {
             self.set_expiry(at, self.table.at(at).forget_at);
+        }
+        for (at, request) in self.table.iter() {
+            let other = request
+                .booking
+                .as_deref()
+                .and_then(|it| self.bookings.insert(it.clone(), at));
+            ensure(other.is_none(), "a booking has one request")?;
         }
         ensure(self.table.rebuild_index(), "a request is found by its key")
     }

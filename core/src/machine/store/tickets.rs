@@ -1,16 +1,19 @@
 //! Waiting claims.
 
 use super::Sessions;
+use super::pool_classes::PoolClasses;
+use super::wait_queue_order::QueueKey;
 use crate::base::collections::circular_list::{self, RingLinks};
 use crate::base::collections::hash_index::HashIndex;
 use crate::base::collections::named_table::NamedTable;
 use crate::base::collections::record_table::Ref;
 use crate::base::hash::hash64;
-use crate::base::ids::TicketId;
+use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
 use crate::machine::store::records::{Grant, Requester, Session, Ticket};
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 /// The waiting claims of all zones, including those whose wait is over and that were not removed
@@ -20,6 +23,16 @@ pub(in crate::machine) struct Tickets {
     table: NamedTable<Ticket>,
     /// The tickets of conversions, by the grant that they convert.
     conversions: HashIndex<Ticket>,
+    classes: PoolClasses,
+    /// The zones whose devices must be swept. It is empty between two entries.
+    sweep_requests: BTreeSet<ZoneId>,
+}
+
+/// What decides which devices the first claim of a class has been shown.
+#[derive(Clone, Copy, Eq, PartialEq)]
+struct ClassFront {
+    turn: QueueKey,
+    is_blocked: bool,
 }
 
 tables!(Tickets in tickets: NamedTable<Ticket> { Ticket in table });
@@ -50,6 +63,45 @@ impl Tickets {
         ring.map(|at| self.table.at(at))
     }
 
+    pub(crate) const fn classes(&self) -> &PoolClasses {
+        &self.classes
+    }
+
+    pub(crate) fn request_sweep(&mut self, zone: ZoneId) {
+        self.sweep_requests.insert(zone);
+    }
+
+    pub(crate) fn is_sweep_requested(&self, zone: ZoneId) -> bool {
+        self.sweep_requests.contains(&zone)
+    }
+
+    pub(crate) fn take_sweep_requests(&mut self) -> BTreeSet<ZoneId> {
+        core::mem::take(&mut self.sweep_requests)
+    }
+
+    fn class_front(&self, at: Ref<Ticket>) -> Option<ClassFront> {
+        let ticket = self.table.at(at);
+        let first = self.table.at(self
+            .classes
+            .members(ticket.zone, ticket.pool_class()?)?
+            .first()?);
+        Some(ClassFront {
+            turn: first.queue_key_when_connected(),
+            is_blocked: first.is_blocked_by_taint(),
+        })
+    }
+
+    /// Requests a sweep if the class of a ticket has a first claim that may have missed a device. One that
+    /// follows an earlier claim has not: it gets the devices that the earlier one leaves.
+    fn on_class_changed(&mut self, at: Ref<Ticket>, before: Option<ClassFront>) {
+        let Some(front) = self.class_front(at).filter(|it| Some(*it) != before) else {
+            return;
+        };
+        if before.is_none_or(|it| it.is_blocked || front.is_blocked || front.turn < it.turn) {
+            self.request_sweep(self.table.at(at).zone);
+        }
+    }
+
     /// Adds a claim without queue entries.
     pub(crate) fn insert(&mut self, ticket: Ticket, sessions: &mut Sessions) -> Ref<Ticket> {
         let converts = ticket.converted_grant();
@@ -64,13 +116,16 @@ impl Tickets {
             self.conversions
                 .insert(converted_grant_hash(grant), at, rehash);
         }
+        let front = self.class_front(at);
         self.index_ticket(at, sessions);
+        self.on_class_changed(at, front);
         at
     }
 
-    /// Starts the timer of a ticket, and adds it to the end of its session's ring.
+    /// Starts the timer of a ticket, and adds it to its class and to the end of its session's ring.
     fn index_ticket(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) {
         self.table.set_timer(at);
+        self.classes.insert(at, &self.table);
         if let Some(session) = self.table.at(at).session() {
             let ring = &mut sessions.at_mut(session).tickets;
             *ring = Some(circular_list::push_back(
@@ -89,7 +144,11 @@ impl Tickets {
         at: Ref<Ticket>,
         change: impl FnOnce(&mut Ticket) -> T,
     ) -> T {
+        let front = self.class_front(at);
+        self.classes.remove(at, &self.table);
         let result = change(self.table.at_mut(at));
+        self.classes.insert(at, &self.table);
+        self.on_class_changed(at, front);
         self.table.set_timer(at);
         result
     }
@@ -109,6 +168,9 @@ impl Tickets {
             let ring = &mut sessions.at_mut(session).tickets;
             *ring = circular_list::unlink(&mut self.table, *ring, at, session_list_links);
         }
+        let front = self.class_front(at);
+        self.classes.remove(at, &self.table);
+        self.on_class_changed(at, front);
         self.table.remove(at)
     }
 

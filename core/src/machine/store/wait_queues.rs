@@ -25,6 +25,8 @@ pub(in crate::machine) struct WaitQueues {
     entries: Table<QueueEntry>,
     /// The number of entries.
     waiting: ZoneCounts,
+    /// How many of them belong to claims for pools.
+    of_pools: ZoneCounts,
     /// The entries at counters, without those of offers.
     at_limits: LimitWaiters,
 }
@@ -34,6 +36,26 @@ tables!(WaitQueues in queues: Table<WaitQueue> { WaitQueue in table, QueueEntry 
 impl WaitQueues {
     pub(crate) fn awaited_lock_count_in(&self, zone: ZoneId) -> usize {
         self.waiting.get(zone)
+    }
+
+    pub(crate) fn pool_entry_count_in(&self, zone: ZoneId) -> usize {
+        self.of_pools.get(zone)
+    }
+
+    fn count_entry_of(&mut self, ticket: &Ticket) {
+        self.waiting.add(ticket.zone, 1);
+        if ticket.pool_class().is_some() {
+            self.of_pools.add(ticket.zone, 1);
+        }
+    }
+
+    /// The queue of a lock. A new one must get an entry, or be deferred.
+    pub(crate) fn ensure_queue(&mut self, lock: Ref<Lock>, locks: &mut Locks) -> Ref<WaitQueue> {
+        locks.at(lock).queue.unwrap_or_else(|| {
+            let queue = self.table.insert(WaitQueue::empty(lock));
+            self.attach_to_lock(queue, locks);
+            queue
+        })
     }
 
     pub(crate) fn entry(&self, at: Ref<QueueEntry>) -> &QueueEntry {
@@ -120,11 +142,7 @@ impl WaitQueues {
         tickets: &Tickets,
         locks: &mut Locks,
     ) -> Ref<QueueEntry> {
-        let queue = locks.at(claimed.lock).queue.unwrap_or_else(|| {
-            let queue = self.table.insert(WaitQueue::empty(claimed.lock));
-            self.attach_to_lock(queue, locks);
-            queue
-        });
+        let queue = self.ensure_queue(claimed.lock, locks);
         let at = self.entries.insert(QueueEntry {
             ticket,
             queue,
@@ -133,7 +151,7 @@ impl WaitQueues {
             packed_mode: claimed.packed_mode,
             held_mode: claimed.held_mode,
         });
-        self.waiting.add(tickets.at(ticket).zone, 1);
+        self.count_entry_of(tickets.at(ticket));
         self.link_entry(at, tickets, locks);
         at
     }
@@ -207,8 +225,15 @@ impl WaitQueues {
     }
 
     /// Removes an entry after [`Self::unlink_entry`]. Returns the claim's entry for its next lock.
-    pub(crate) fn remove(&mut self, at: Ref<QueueEntry>, zone: ZoneId) -> Option<Ref<QueueEntry>> {
-        self.waiting.subtract(zone, 1);
+    pub(crate) fn remove(
+        &mut self,
+        at: Ref<QueueEntry>,
+        ticket: &Ticket,
+    ) -> Option<Ref<QueueEntry>> {
+        self.waiting.subtract(ticket.zone, 1);
+        if ticket.pool_class().is_some() {
+            self.of_pools.subtract(ticket.zone, 1);
+        }
         self.entries.remove(at).next
     }
 
@@ -247,7 +272,7 @@ impl WaitQueues {
             }
         }
         for at in all {
-            self.waiting.add(tickets.at(self.entry(at).ticket).zone, 1);
+            self.count_entry_of(tickets.at(self.entry(at).ticket));
             self.link_entry(at, tickets, locks);
         }
         Ok(())

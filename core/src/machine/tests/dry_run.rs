@@ -61,6 +61,7 @@ fn matches_prediction(
         Answer::Refused(_)
         | Answer::Granted(_)
         | Answer::Queued { .. }
+        | Answer::BookingQueued { .. }
         | Answer::Offered { .. }
         | Answer::Converted { .. } => false,
         // The grant is only revoked, and ends later.

@@ -201,6 +201,8 @@ impl Workload {
                 owner: None,
                 count: None,
                 search_hash: None,
+                pool: None,
+                detached: false,
                 value: has_value.then(|| Bytes::from(vec![c; 3])),
                 reentrant: b >> 6 != 0,
                 life: match (c >> 1) % 4 {
@@ -363,6 +365,8 @@ impl Workload {
             owner: None,
             count: None,
             search_hash: None,
+            pool: None,
+            detached: false,
             parts,
             life: Lifetime::Session,
             wait_ms: u64::from(c % 4) * 20_000,

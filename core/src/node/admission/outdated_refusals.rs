@@ -7,6 +7,7 @@
 
 use super::RejectReason;
 use crate::base::feature_level::Level;
+use crate::base::limits::WAIT_MS_MAX;
 use crate::config::Unauthenticated;
 use crate::node::Node;
 use crate::node::input::{ClientRequest, Request};
@@ -37,6 +38,10 @@ impl Node {
             Some(RejectReason::Failed(Failure::Invalid(reason))) => *reason == LEVEL_TOO_LOW,
             Some(RejectReason::Failed(Failure::NoQuorum)) => self.is_sole_voter_starting(),
             Some(_) => false,
+            // Below level 6 a claim loses its pool, and most of the longest wait.
+            None if matches!(&request.ask, ClientRequest::Acquire(it) if it.pool.is_some() || it.wait_ms == WAIT_MS_MAX) => {
+                self.machine.level() < Level::VERSION_0_5
+            }
             // Below level 5 a claim loses its search, and would then not match its first attempt.
             None if matches!(&request.ask, ClientRequest::Acquire(it) if it.search_hash.is_some()) => {
                 self.machine.level() < Level::VERSION_0_4

@@ -272,6 +272,14 @@ pub(super) fn samples_with(lock: &str, proof: &Proof, ticket: TicketId) -> Vec<C
     let requests = [
         acquire(lock, 0),
         ClientRequest::Cancel { ticket },
+        ClientRequest::CancelBooking {
+            owner: "ann".into(),
+            key: None,
+            pool: crate::protocol::pool::Pool::with_labels(
+                crate::query::Selector::parse("kind=phone").unwrap(),
+            )
+            .map(Box::new),
+        },
         ClientRequest::SkipWait {
             ticket,
             newer: Fence::new(1),
@@ -344,6 +352,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
         ClientRequest::Cancel { .. }
         | ClientRequest::SkipWait { .. }
         | ClientRequest::Withdraw { .. }
+        | ClientRequest::CancelBooking { .. }
         | ClientRequest::OpenSession { .. }
         | ClientRequest::KeepAlive { .. } => (LOCK, false),
         ClientRequest::Release { .. }

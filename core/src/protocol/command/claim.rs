@@ -13,9 +13,12 @@
 
 use super::Lifetime;
 use crate::base::feature_level::Level;
+use crate::base::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use crate::protocol::is_default;
 use crate::protocol::lock_set::LockSet;
+use crate::protocol::pool::Pool;
 use crate::protocol::tags::Tags;
+use alloc::boxed::Box;
 use bytes::Bytes;
 
 /// Calls a macro with all rows.
@@ -49,6 +52,11 @@ macro_rules! claim_options {
             /// The hash of the search that has found the locks of a claim for any. A retry may name other
             /// locks, but must have the same search.
             search_hash: Option<u64>, since: VERSION_0_4, log: 8, native: [], hash: [];
+            /// The pool in which a search has found the locks of a claim for any. The claim gets devices
+            /// that are in it at the grant, named or not. A retry may lack it, since earlier levels drop it.
+            pool: Option<Box<Pool>>, since: VERSION_0_5, log: 9, native: [POOL_LABELS], hash: [];
+            /// Whether the claim waits without a client, as a booking of its owner.
+            detached: bool, since: VERSION_0_5, log: 10, native: [], hash: [number 30 (detached)];
         }
     };
 }
@@ -94,6 +102,29 @@ impl Acquire {
     }
 
     pub(crate) const fn has_pool_options(&self) -> bool {
-        self.count.is_some() || self.search_hash.is_some()
+        self.count.is_some() || self.search_hash.is_some() || self.pool.is_some()
+    }
+
+    /// Leaves out what a cluster at `level` does not know, and what the claim can do without.
+    pub(crate) fn adapt_to_level(&mut self, level: Level) {
+        if level < Level::VERSION_0_4 {
+            self.search_hash = None;
+        }
+        self.wait_ms = super::wait_at_level(self.wait_ms, level);
+        if level < Level::VERSION_0_5 || !self.has_room_for_pool() {
+            self.pool = None;
+        }
+    }
+
+    /// In a command, the pool takes the room of the value, which such a claim cannot have.
+    pub(super) fn has_room_for_pool(&self) -> bool {
+        self.pool.as_ref().is_none_or(|pool| {
+            let texts = self
+                .parts
+                .iter()
+                .map(|it| it.key.as_bytes())
+                .chain(pool.texts());
+            texts.map(<[u8]>::len).sum::<usize>() <= KEY_BYTES_MAX + VALUE_BYTES_MAX
+        })
     }
 }

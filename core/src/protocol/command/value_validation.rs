@@ -1,12 +1,13 @@
 //! Checks the values of claims, and of the commands for limits and work queues.
 
-use super::{Acquire, Lifetime, Mode};
+use super::{Acquire, Lifetime, Mode, RetryIdentity};
 use crate::base::limits::{
-    ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, OWNER_BYTES_MAX, PERMITS_MAX, PRIORITY_MAX,
+    ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PERMITS_MAX, PRIORITY_MAX,
     RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
 };
 use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_limit_or_queue_name};
 use crate::protocol::limit_group_pattern::Group;
+use crate::protocol::pool::Pool;
 use crate::protocol::worker_request::WorkerRequest;
 
 const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
@@ -52,6 +53,34 @@ impl Acquire {
         match (1..=self.parts.count()).contains(&self.wanted_count()) {
             true => Ok(()),
             false => Err("the count must be from 1 to the number of locks to choose from"),
+        }
+    }
+
+    pub(super) fn check_pool(&self) -> Result<(), &'static str> {
+        let mode = self.parts.first().mode;
+        if self.pool.is_some() && self.parts.iter().any(|it| it.mode != mode) {
+            return Err("a claim for a pool has one mode for all locks");
+        }
+        self.has_room_for_pool()
+            .then_some(())
+            .ok_or("the selectors of the pool are too long")
+    }
+
+    pub(super) fn check_detached(&self, client: RetryIdentity) -> Result<(), &'static str> {
+        let is_for_one_lock =
+            self.any.is_none() && self.parts.count() == 1 && self.parts.indirect().is_none();
+        if !self.detached {
+            Ok(())
+        } else if self.owner.is_none() || self.wait_ms == 0 {
+            Err("a waiting booking needs an owner and a wait")
+        } else if !matches!(self.life, Lifetime::Lease { .. } | Lifetime::Fixed { .. }) {
+            Err("a waiting booking needs a ttl or a fixed end")
+        } else if client.session().is_some() {
+            Err("a waiting booking can't belong to a session")
+        } else if self.pool.is_none() && !is_for_one_lock {
+            Err("a waiting booking is for one lock or for a pool of labels, without limits")
+        } else {
+            Ok(())
         }
     }
 
@@ -149,6 +178,20 @@ impl Acquire {
         }
         check_owner_name(owner)
     }
+}
+
+pub(super) fn check_booking(
+    owner: &[u8],
+    key: Option<&Key>,
+    pool: Option<&Pool>,
+) -> Result<(), &'static str> {
+    if key.is_some() == pool.is_some() {
+        return Err("name either the lock or the pool of the booking");
+    }
+    if pool.is_some_and(|it| it.texts().concat().len() > KEY_BYTES_MAX + VALUE_BYTES_MAX) {
+        return Err("the selectors of the pool are too long");
+    }
+    check_owner_name(owner)
 }
 
 /// Checks the length of an owner's name.

@@ -13,8 +13,11 @@ use crate::protocol::key::Key;
 use crate::protocol::len_to_u64;
 use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::{LockSet, Part};
+use crate::protocol::pool::Pool;
+use crate::protocol::selector::Selector;
 use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -185,6 +188,7 @@ macro_rules! structs {
 structs! {
     Cause { by, reason }
     Part { key, mode }
+    Pool { prefix, selector, labels }
     TagEdit { key, is_of_taints, set, removed }
     CommandId { node, boot, seq }
 }
@@ -236,6 +240,26 @@ impl LogField for Tags {
 
     fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         Ok(Self::parse(LogField::read_from(from)?)?)
+    }
+}
+
+impl LogField for Selector {
+    fn write_to(&self, to: &mut Vec<u8>) {
+        write_bytes(self.as_str().as_bytes(), to);
+    }
+
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        Self::parse_exact(from.read()?).map_err(|_| from.invalid_field_error())
+    }
+}
+
+impl<T: LogField> LogField for Box<T> {
+    fn write_to(&self, to: &mut Vec<u8>) {
+        T::write_to(self, to);
+    }
+
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        T::read_from(from).map(Self::new)
     }
 }
 

@@ -4,7 +4,7 @@ use super::fields::Field;
 use super::stream_registers::{RegisterError, Registers, bad_value, missing_register};
 use super::{opcodes as n, put_fixed};
 use crate::base::ids::SessionId;
-use crate::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
+use crate::base::limits::{SHORT_WAIT_MS_MAX, TTL_MS_DEFAULT, WAIT_MS_MAX};
 use crate::base::token::{Bound, PrivateKey, PublicKey};
 use crate::node::input::{ClientRequest, claim_signing_text};
 use crate::protocol::command::{Acquire, Lifetime, claim_options};
@@ -54,7 +54,8 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     let life = read_lifetime(registers)?;
     let wait_ms = registers.int(n::LOCK_WAIT_TIMEOUT_MS);
     let wait_ms = match execute {
-        n::SET_LOCK_WAIT => wait_ms.unwrap_or(WAIT_MS_MAX),
+        n::SET_LOCK_WAIT => wait_ms.unwrap_or(SHORT_WAIT_MS_MAX),
+        n::SET_DETACHED_LOCK => wait_ms.unwrap_or(WAIT_MS_MAX),
         n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS => wait_ms.unwrap_or(0),
         _ if wait_ms.is_some_and(|wait_ms| wait_ms > 0) => {
             let reason = "SET_LOCK does not wait; SET_LOCK_WAIT does";
@@ -64,6 +65,7 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     };
     let mut claim = Acquire::of(LockSet::get(registers, n::ADD_KEY)?, life);
     claim.wait_ms = wait_ms;
+    claim.detached = execute == n::SET_DETACHED_LOCK;
     claim.holder = Field::get(registers, n::HOLDER)?;
     read_options(registers, &mut claim)?;
     if execute == n::SET_OWNED_LOCK {
@@ -80,7 +82,9 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
 
 /// A claim with an owner or a count has its own command, since earlier servers would skip the register.
 fn check_command_suits(claim: &Acquire, execute: u16) -> Result<(), RegisterError> {
-    if execute == n::SET_COUNTED_LOCKS {
+    if claim.detached {
+        Ok(())
+    } else if execute == n::SET_COUNTED_LOCKS {
         claim.count.map(drop).ok_or(missing_register(n::LOCK_COUNT))
     } else if claim.count.is_some() {
         let reason = "only SET_COUNTED_LOCKS takes a count";
@@ -105,6 +109,7 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, claim: &Acquire) -> u16 {
     put_field!(out, wait_ms: [LOCK_WAIT_TIMEOUT_MS]);
     put_options(out, claim, is_last);
     match claim.owner {
+        _ if claim.detached => n::SET_DETACHED_LOCK,
         _ if claim.count.is_some() => n::SET_COUNTED_LOCKS,
         Some(_) => n::SET_OWNED_LOCK,
         None if *wait_ms == 0 => n::SET_LOCK,

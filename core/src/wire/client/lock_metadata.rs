@@ -7,6 +7,7 @@ use super::stream_registers::{RegisterError, Registers, missing_register};
 use crate::base::ids::Fence;
 use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::command::Write;
+use crate::protocol::pool::Pool;
 use crate::protocol::tag_edit::TagEdit;
 use crate::query::{MetadataView, PoolSearch};
 use alloc::boxed::Box;
@@ -50,6 +51,27 @@ fields! {
         tolerates: [POOL_TOLERATES]
         prefers_first: [POOL_FIRST]
         seed: POOL_SEED
+    }
+}
+
+fields! {
+    Pool {
+        prefix: [KEY_PREFIX]
+        selector: SELECTOR
+        labels: POOL_LABELS
+    }
+}
+
+impl Field for Box<Pool> {
+    fn put<B: BufMut>(&self, out: &mut B, _: u16) {
+        self.put_fields(out);
+    }
+
+    fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
+        let is_set = from.text(register).is_some();
+        is_set
+            .then(|| Pool::get_fields(from).map(Self::new))
+            .transpose()
     }
 }
 

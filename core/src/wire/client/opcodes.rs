@@ -339,6 +339,8 @@ schema! { numbers [commands!] {
     SET_COUNTED_LOCKS = 0x704e Execute,
     /// Finds the holder and the lock of a fence.
     FIND_HOLDER = 0x7050 Execute,
+    /// Takes a lock or devices of a pool for an `OWNER`, or leaves a claim that waits without its client.
+    SET_DETACHED_LOCK = 0x7052 Execute,
 
     /// Name of the holder, for people.
     HOLDER = 0x8000 Register,
@@ -431,6 +433,8 @@ schema! { numbers [commands!] {
     OLD_TAGS = 0xa016 Register,
     /// The taints that the claim for a pool tolerates.
     POOL_TOLERATES = 0xa017 Register,
+    /// The pool of a claim or a booking: a condition on labels, as text. `KEY_PREFIX` and `SELECTOR` narrow it.
+    POOL_LABELS = 0xa018 Register,
 
     /// The claim waits. Its end comes later under the same `REQUEST_ID`.
     ACCEPTED = 0xc000 Answer,

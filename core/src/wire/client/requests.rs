@@ -62,7 +62,7 @@ schema! { native_asks [messages!] {
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
     get {
-        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS => {
+        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS | n::SET_DETACHED_LOCK => {
             ClientRequest::Acquire(read_acquire(registers, execute)?)
         }
         n::LIST if registers.int(n::POOL_SEED).is_some() => {

@@ -65,6 +65,8 @@ impl Clients {
             owner: owner.map(|it| Bytes::from(*it)),
             count: claim.count.filter(|_| any.is_some()),
             search_hash: claim.search.filter(|_| any.is_some()),
+            pool: None,
+            detached: false,
             value: None,
             life,
             wait_ms: wait_of(claim.wait),

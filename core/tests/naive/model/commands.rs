@@ -13,7 +13,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, TicketId};
 use tenure_core::base::limits::{
     FIXED_MS_MAX, GRACE_MS_MIN, HOLDER_BYTES_MAX, IDENTIFIER_BYTES_MAX, KILLED_SESSIONS_MAX,
-    LEASE_MS_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
+    LEASE_MS_MAX, LOCK_DELAY_MS_MAX, NOTICE_MS_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX, PRIORITY_MAX,
     REASON_BYTES_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::base::time::ClusterTime;
@@ -429,7 +429,8 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         Operation::Resize { capacity, .. } => is_valid_capacity(*capacity),
         Operation::Convert(convert) => is_valid_conversion(convert),
         Operation::Force(force) => {
-            is_valid_cause(&force.cause) && force.after_ms.is_none_or(|after| after <= WAIT_MS_MAX)
+            is_valid_cause(&force.cause)
+                && force.after_ms.is_none_or(|after| after <= NOTICE_MS_MAX)
         }
         Operation::Kill(kill) => is_valid_cause(&kill.cause),
         Operation::Write(write) => is_valid_write(write),

@@ -69,7 +69,9 @@ impl RestoredMachines {
                 UnfinishedWork::Queue => Mark::RestoredInQueue,
                 UnfinishedWork::Session => Mark::RestoredInSessionEnd,
                 UnfinishedWork::LimitReview => Mark::RestoredInReview,
-                UnfinishedWork::TaintReview => Mark::RestoredInTaintReview,
+                UnfinishedWork::TaintReview | UnfinishedWork::DeviceSweep => {
+                    Mark::RestoredInTaintReview
+                }
                 UnfinishedWork::ClaimRecheck => Mark::RestoredInRecheck,
             });
             match write_and_restore(original, limits) {

@@ -92,6 +92,8 @@ impl ClaimParams {
             any: any_of::first_candidate_index(context, &self, &candidates)?,
             parts: candidates.locks,
             search_hash: candidates.search_hash,
+            pool: None,
+            detached: false,
             count: self.lock_count.filter(|count| *count != 1),
             value: value.cloned().map(Bytes::from),
             owner: self.owner.map(Bytes::from),

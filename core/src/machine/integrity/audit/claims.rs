@@ -356,6 +356,7 @@ impl Machine {
         ensure(keys.count > 0, "a claim has a key")?;
         self.audit_any_of_alternatives(ticket)?;
         self.audit_indirect_claim(ticket)?;
+        self.audit_pool_claim(ticket)?;
         self.audit_ticket_taints(ticket)?;
         let is_due = || {
             self.can_serve_ticket(ticket)
@@ -364,6 +365,7 @@ impl Machine {
         };
         let is_passed = ticket.offered
             || ticket.is_set_aside()
+            || self.is_sweeping(ticket.zone)
             || self.awaits_taint_review(ticket)
             || ticket.requested_locks().is_some();
         let stands = self.is_ticket_alive(ticket) && !is_passed && is_due();

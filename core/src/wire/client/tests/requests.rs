@@ -271,7 +271,7 @@ fn what_is_not_said_has_a_default() {
         panic!("a claim was made");
     };
     assert_eq!(acquire.life, Lifetime::Lease { ttl_ms: 5_000 });
-    assert_eq!(acquire.wait_ms, crate::base::limits::WAIT_MS_MAX);
+    assert_eq!(acquire.wait_ms, crate::base::limits::SHORT_WAIT_MS_MAX);
 }
 
 /// A client that takes a lock from its holder must confirm that it knows the consequences.

@@ -1,0 +1,139 @@
+//! Waiting bookings: detached claims, which need no client.
+//!
+//! An owner finds its grant without a token, so such a claim is granted without an offer. Nor can a client
+//! repeat it, so a taint or a frozen zone sets it aside instead of ending it.
+//!
+//! The record of its request lives as long as the wait and the grant. So that record carries the booking's
+//! name, and a cancellation finds whichever of the two exists, but no other grant of the owner.
+
+use crate::base::feature_level::Level;
+use crate::base::hash::hash64_seeded;
+use crate::base::ids::{Fence, RequestId, ZoneId};
+use crate::config::{Rights, delegating_service_of};
+use crate::machine::Machine;
+use crate::machine::store::records::{RequestOutcome, Ticket};
+use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::command::{Command, Operation};
+use crate::protocol::key::Key;
+use crate::protocol::pool::Pool;
+use alloc::boxed::Box;
+use alloc::vec::Vec;
+
+/// Whether a detached claim may still be served.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(in crate::machine) enum BookingState {
+    Waiting,
+    /// Its user was removed, or has lost the permission.
+    Forbidden,
+}
+
+/// An owner has one waiting booking for each lock or pool.
+#[derive(Clone, Debug, Default, Eq, Ord, PartialEq, PartialOrd)]
+pub(in crate::machine) struct BookingName {
+    pub(in crate::machine) zone: ZoneId,
+    pub(in crate::machine) user: Box<[u8]>,
+    pub(in crate::machine) owner: Box<[u8]>,
+    /// A hash of the lock or the pool. A collision would affect only this owner.
+    pub(in crate::machine) target: u64,
+}
+
+impl BookingName {
+    /// The booking that a command makes or cancels.
+    pub(in crate::machine) fn of(command: &Command) -> Option<Self> {
+        let name = |owner: &[u8], key: Option<&Key>, pool: Option<&Pool>| {
+            let texts = pool
+                .map(Pool::texts)
+                .or_else(|| Some([key?.as_bytes(), &[], &[]]))?;
+            Some(Self {
+                zone: command.zone,
+                user: Box::from(&*command.principal),
+                owner: owner.into(),
+                target: texts.into_iter().fold(0, hash64_seeded),
+            })
+        };
+        if let Operation::CancelBooking { owner, key, pool } = &command.operation {
+            name(owner, key.as_ref(), pool.as_deref())
+        } else if let Operation::Acquire(claim) = &command.operation
+            && claim.detached
+        {
+            name(
+                claim.owner.as_deref()?,
+                Some(&claim.parts.first().key),
+                claim.pool.as_deref(),
+            )
+        } else {
+            None
+        }
+    }
+}
+
+impl Ticket {
+    pub(in crate::machine) fn booking_state(&self) -> Option<BookingState> {
+        self.options()?.booking
+    }
+
+    pub(in crate::machine) fn is_detached(&self) -> bool {
+        self.booking_state().is_some()
+    }
+}
+
+impl Machine {
+    /// Refuses a detached claim whose owner has one waiting for the same target.
+    pub(in crate::machine) fn check_booking_is_new(
+        &self,
+        command: &Command,
+    ) -> Result<(), Refusal> {
+        let earlier = self
+            .booking_request(command)
+            .and_then(|it| self.remembered_outcome(command.zone, it));
+        match earlier {
+            Some(RequestOutcome::Waiting(at)) if self.is_ticket_alive(self.tickets.at(*at)) => {
+                Err(Refusal::Owned { by: Vec::new() })
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// The key of the last request for the booking that a command names.
+    pub(in crate::machine) fn booking_request(&self, command: &Command) -> Option<RequestId> {
+        let request = self.requests.find_booking(&BookingName::of(command)?)?;
+        (request.forget_at > self.stamp).then_some(request.id)
+    }
+
+    pub(in crate::machine) fn cancel_booking(
+        &mut self,
+        command: &Command,
+        events: &mut Vec<Event>,
+    ) -> Result<Answer, Refusal> {
+        match self.booking_request(command) {
+            Some(claim) => self.withdraw_claim(command, claim, events),
+            None => Ok(Answer::Released {
+                fence: Fence::default(),
+                already: true,
+                entered: 0,
+            }),
+        }
+    }
+
+    /// Notes the users that a change from `old` has removed, for the pass over the waiting claims, and
+    /// returns whether there are any. A rule such as `qa-*` may still cover them.
+    pub(in crate::machine) fn record_removed_users(&mut self, old: &Rights) -> bool {
+        if self.level < Level::VERSION_0_5 {
+            return false;
+        }
+        let removed = self.shared.rights().users_removed_since(old, self.stamp);
+        self.removed_users
+            .extend(removed.iter().map(|it| Box::from(it.as_bytes())));
+        !removed.is_empty()
+    }
+
+    pub(in crate::machine) fn is_booking_forbidden(&self, ticket: &Ticket) -> bool {
+        ticket.booking_state().is_some_and(|state| {
+            let user = core::str::from_utf8(self.user_name(ticket.user())).unwrap_or_default();
+            state == BookingState::Forbidden
+                || self
+                    .removed_users
+                    .contains(delegating_service_of(user).as_bytes())
+        })
+    }
+}

@@ -1,0 +1,129 @@
+//! A new claim for a pool. Its candidates come from a search before the log, and may be out of date.
+
+use super::PoolClass;
+use crate::base::ids::ZoneId;
+use crate::machine::store::records::LockMetadata;
+use crate::machine::store::wait_queue_order::QueueKey;
+use crate::machine::{LogPosition, Machine};
+use crate::protocol::answer::{Refusal, Table};
+use crate::protocol::command::{Acquire, Command};
+use crate::protocol::key::Key;
+use crate::protocol::lock_set::LockSet;
+use alloc::borrow::Cow;
+use alloc::vec::Vec;
+use core::ops::Bound::{Excluded, Included};
+
+/// So many comparisons cost as much as one visit of a search for a deadlock.
+const TERMS_A_VISIT: usize = 8;
+
+impl Machine {
+    /// Replaces the candidates of a claim that does not wait, if they are taken and other devices are free.
+    /// A waiting claim finds those by a sweep. The work is taken from `visits`.
+    pub(in crate::machine) fn refresh_candidates<'a>(
+        &self,
+        origin: LogPosition,
+        command: &Command,
+        claim: &'a Acquire,
+        visits: &mut usize,
+    ) -> Result<Cow<'a, Acquire>, Refusal> {
+        let zone = command.zone;
+        let mut claim = Cow::Borrowed(claim);
+        let Some(class) = PoolClass::of(&command.principal, &claim) else {
+            return Ok(claim);
+        };
+        let classes = self.tickets.classes();
+        let has_room = classes.count_in(zone) < self.limits.selectors
+            || classes.members(zone, &class).is_some();
+        if claim.wait_ms > 0 && has_room {
+            return Ok(claim);
+        }
+        let turn = QueueKey::for_claim(self.stamp, claim.priority, origin.ticket_id());
+        let is_free = |device: &LockMetadata| {
+            self.is_free_for_new_claim(&class, claim.owner.as_deref(), device, turn)
+        };
+        let named = claim
+            .parts
+            .iter()
+            .filter_map(|it| self.metadata.get(zone, it.key.as_bytes()));
+        if named
+            .filter(|it| is_free(it))
+            .nth(claim.wanted_count() - 1)
+            .is_some()
+        {
+            return Ok(claim);
+        }
+        if let Some(parts) =
+            self.search_devices(zone, &class, &claim.parts.last().key, is_free, visits)
+        {
+            claim.to_mut().parts = parts;
+        } else if claim.detached {
+            return Err(Refusal::Quota {
+                what: Table::Tickets,
+            });
+        } else if claim.wait_ms > 0 {
+            claim.to_mut().pool = None; // a refusal would fail a claim that earlier levels accept
+        }
+        Ok(claim)
+    }
+
+    /// Searches the devices after `start`, and then those before it.
+    fn search_devices(
+        &self,
+        zone: ZoneId,
+        class: &PoolClass,
+        start: &Key,
+        is_free: impl Fn(&LockMetadata) -> bool,
+        visits: &mut usize,
+    ) -> Option<LockSet> {
+        let prefix: &[u8] = &class.pool.prefix;
+        let after = self
+            .metadata
+            .devices_from(zone, Excluded(start.as_bytes()))
+            .take_while(|it| it.key.starts_with(prefix));
+        let before = self
+            .metadata
+            .devices_from(zone, Included(prefix))
+            .take_while(|it| *it.key <= *start.as_bytes());
+        let terms = class.pool.term_count();
+        let mut spent = 0;
+        let devices = after
+            .chain(before)
+            .take(*visits * TERMS_A_VISIT / terms)
+            .inspect(|_| spent += terms);
+        let found = devices.filter(|it| is_free(it)).take(class.count.into());
+        let found = Vec::from_iter(found.map(|it| Key::copied(&it.key)));
+        *visits -= spent / TERMS_A_VISIT;
+        LockSet::alike(found, class.mode)
+            .ok()
+            .filter(|it| it.count() == usize::from(class.count))
+    }
+
+    fn is_free_for_new_claim(
+        &self,
+        class: &PoolClass,
+        owner: Option<&[u8]>,
+        device: &LockMetadata,
+        turn: QueueKey,
+    ) -> bool {
+        let zone = device.zone;
+        let lock = self.locks.find(zone, &device.key);
+        let alone = || LockSet::one(Key::copied(&device.key), class.mode);
+        self.admits_mode(lock, class.mode)
+            && self.is_device_permitted(class, device, class.count.into())
+            && self
+                .untolerated_taints(zone, &device.key, &class.tolerated)
+                .is_none()
+            && self
+                .check_owner_holds_none(zone, &class.user, owner, &alone())
+                .is_ok()
+            && self.can_take_found_lock(zone, turn, alone().first(), lock)
+    }
+
+    /// Whether unfinished work may free a device for a claim that has found its locks taken.
+    pub(in crate::machine) fn may_device_become_free(&self, zone: ZoneId, claim: &Acquire) -> bool {
+        let mut keys = claim.parts.iter().map(|it| it.key.as_bytes());
+        (claim.pool.is_some()
+            || keys.any(|key| self.is_kept_for_pool(zone, key, QueueKey::FIRST_SET_ASIDE)))
+            && (self.is_sweeping(zone) || self.has_expiry_backlog_in(zone))
+    }
+}

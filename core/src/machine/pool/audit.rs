@@ -1,0 +1,54 @@
+//! Invariants of the claims for pools.
+
+use crate::machine::Machine;
+use crate::machine::integrity::audit::{AuditResult, ensure};
+use crate::machine::store::records::Ticket;
+use crate::protocol::command::Mode;
+use core::ops::Bound::Unbounded;
+
+impl Machine {
+    pub(in crate::machine) fn audit_pool_claim(&self, ticket: &Ticket) -> AuditResult {
+        let Some(class) = ticket.pool_class() else {
+            return Ok(());
+        };
+        let has_choice = ticket.is_any_of_claim() || ticket.offered || ticket.is_passed_over();
+        ensure(
+            has_choice
+                && ticket.requested_locks().is_none()
+                && !ticket.is_reentrant()
+                && !matches!(class.mode, Mode::Permits { .. })
+                && ticket
+                    .taints
+                    .as_ref()
+                    .is_some_and(|it| it.tolerated == class.tolerated)
+                && ticket.wanted_count() == usize::from(class.count)
+                && self.claimed_locks(ticket).count() >= ticket.wanted_count(),
+            "a claim for a pool agrees with its class",
+        )
+    }
+
+    /// Compares all devices with all classes, in the zones without unfinished work.
+    pub(in crate::machine) fn audit_dispatch(&self) -> AuditResult {
+        let zones = self
+            .zones
+            .keys()
+            .filter(|it| self.has_pool_claims(**it) && !self.deferred.has_work_in(**it));
+        for device in zones.flat_map(|zone| self.metadata.devices_from(*zone, Unbounded)) {
+            let lock = self.locks.find(device.zone, &device.key);
+            let next = self.next_pool_claim(device).filter(|at| {
+                let turn = self.tickets.at(*at).queue_key_when_connected();
+                lock.is_none_or(|it| self.is_first_in_queue(turn, it))
+            });
+            for at in next.into_iter().chain(self.claims_short_of(device)) {
+                let is_candidate = self
+                    .requested_lock_keys(self.tickets.at(at))
+                    .any(|key| *key == *device.key);
+                ensure(
+                    is_candidate,
+                    "a claim for a pool waits for each device that it needs",
+                )?;
+            }
+        }
+        Ok(())
+    }
+}

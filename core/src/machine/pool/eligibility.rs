@@ -1,0 +1,99 @@
+//! Which locks a waiting claim can use. `lock/taint_review.rs` treats all others like tainted ones.
+
+use super::PoolClass;
+use crate::base::ids::ZoneId;
+use crate::base::limits::KEY_BYTES_MAX;
+use crate::config::{Access, SharedConfig};
+use crate::machine::Machine;
+use crate::machine::store::records::{LockMetadata, Ticket};
+use crate::protocol::pool::Pool;
+use alloc::vec::Vec;
+
+impl Machine {
+    pub(in crate::machine) fn is_in_pool(&self, zone: ZoneId, pool: &Pool, key: &[u8]) -> bool {
+        self.metadata
+            .get(zone, key)
+            .is_some_and(|it| pool.contains(key, &it.labels))
+    }
+
+    /// Whether a claim must not get one of the locks for which it waits.
+    pub(in crate::machine) fn is_lock_excluded(&self, ticket: &Ticket, key: &[u8]) -> bool {
+        let zone = ticket.zone;
+        let taints = ticket.taints.as_ref();
+        taints.is_some_and(|it| self.untolerated_taints(zone, key, &it.tolerated).is_some())
+            || ticket
+                .pool_class()
+                .is_some_and(|it| !self.is_in_pool(zone, &it.pool, key))
+            || self.waits_for_thaw(ticket)
+            || self.has_booking_lost_device(ticket, key)
+    }
+
+    pub(in crate::machine) fn has_excluded_lock(&self, ticket: &Ticket) -> bool {
+        self.requested_lock_keys(ticket)
+            .any(|key| self.is_lock_excluded(ticket, key))
+    }
+
+    /// Whether a claim for any can expect its count from the locks for which it waits.
+    pub(in crate::machine) fn has_enough_candidates(&self, ticket: &Ticket) -> bool {
+        let keys = self.requested_lock_keys(ticket);
+        let mut usable = keys
+            .filter(|key| !self.is_lock_excluded(ticket, key) && !self.has_long_lease(ticket, key));
+        usable.nth(ticket.wanted_count() - 1).is_some()
+    }
+
+    /// In a frozen zone other claims are refused at their turn, and their clients can try again.
+    fn waits_for_thaw(&self, ticket: &Ticket) -> bool {
+        ticket.is_detached() && self.shared.access(ticket.zone) == Access::Frozen
+    }
+
+    /// Whether the user of a waiting booking has lost the permission for a device. Other claims end then.
+    pub(in crate::machine) fn has_booking_lost_device(&self, ticket: &Ticket, key: &[u8]) -> bool {
+        let class = ticket.pool_class().filter(|_| ticket.is_detached());
+        class.is_some_and(|it| !self.may_lock(ticket.zone, &it.user, key))
+    }
+
+    /// Whether a device is in the pool of a class, and its user may take it. No server has checked that
+    /// for a device which the request does not name. The user is about to claim `added` locks.
+    pub(super) fn is_device_permitted(
+        &self,
+        class: &PoolClass,
+        device: &LockMetadata,
+        added: usize,
+    ) -> bool {
+        class.pool.contains(&device.key, &device.labels)
+            && device.key.len() * usize::from(class.count) <= KEY_BYTES_MAX
+            && self.may_lock(device.zone, &class.user, &device.key)
+            && self
+                .user_allowance(device.zone, &class.user)
+                .is_none_or(|it| it.has_room_for(&device.key, added))
+    }
+
+    /// Whether a device may become a candidate of a waiting claim.
+    pub(super) fn can_use_device(&self, ticket: &Ticket, device: &LockMetadata) -> bool {
+        ticket
+            .pool_class()
+            .is_some_and(|it| self.is_device_permitted(it, device, 0))
+            && !self.is_lock_excluded(ticket, &device.key)
+    }
+
+    /// Has the claims of a zone checked against their candidates, and against all other devices.
+    pub(in crate::machine) fn on_eligibility_changed(&mut self, zone: ZoneId) {
+        self.schedule_taint_review(zone);
+        self.tickets.request_sweep(zone);
+    }
+
+    /// Does that in each zone whose pools or bookings are affected by a change of the configuration.
+    pub(in crate::machine) fn review_eligibility_after(&mut self, old: &SharedConfig) {
+        let had = old.rights();
+        let has = self.shared.rights();
+        let has_other_rights = had.rules() != has.rules() || had.enforcement() != has.enforcement();
+        let zones = self.zones.keys().copied().filter(|zone| {
+            has_other_rights && self.has_pool_claims(*zone)
+                || old.access(*zone) != self.shared.access(*zone)
+                    && self.requests.has_bookings_in(*zone)
+        });
+        for zone in Vec::from_iter(zones) {
+            self.on_eligibility_changed(zone);
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! Claims for pools, bookings and unfinished sweeps, as bytes. They exist from level 6 on.
+
+use super::lock_records::{read_mode, read_priority, read_tags, write_mode};
+use super::primitives::{ReadResult, StateReader, StateWriter};
+use crate::base::ids::ZoneId;
+use crate::base::limits::{
+    COMMAND_BYTES_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX, SELECTOR_BYTES_MAX,
+};
+use crate::machine::Machine;
+use crate::machine::lock::booking::{BookingName, BookingState};
+use crate::machine::pool::{DeviceSweep, PoolClass, PoolTerms};
+use crate::machine::store::records::DeferredTask;
+use crate::protocol::pool::Pool;
+use crate::protocol::selector::Selector;
+use crate::protocol::tags::Tags;
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use bytes::Bytes;
+
+const SINCE: u16 = 16;
+/// These stand before the lifetime of a ticket, the outcome of a request, or the flags of a pass.
+const WITH_POOL: u8 = 30;
+const WITH_BOOKING: u8 = 31;
+const REMOVED_USER: u8 = 32;
+
+pub(super) fn write_pool_terms(to: &mut StateWriter<'_>, terms: Option<&PoolTerms>) {
+    let Some(PoolTerms {
+        class,
+        first_choice,
+    }) = terms
+    else {
+        return;
+    };
+    to.u8(WITH_POOL);
+    class.pool.texts().iter().for_each(|text| to.string(text));
+    to.string(&class.user);
+    to.string(class.tolerated.as_bytes());
+    write_mode(to, class.mode);
+    to.u8(class.count);
+    to.u8(class.priority);
+    to.u8(*first_choice);
+}
+
+pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<Box<PoolTerms>>> {
+    if !from.skip_marker(WITH_POOL, SINCE)? {
+        return Ok(None);
+    }
+    let prefix = Bytes::copy_from_slice(from.string(COMMAND_BYTES_MAX)?);
+    let selector = read_selector(from)?;
+    let Some(labels) = read_selector(from)? else {
+        return from.invalid_value_error(0, "the labels of a pool", 0);
+    };
+    let class = PoolClass {
+        pool: Pool {
+            prefix,
+            selector,
+            labels,
+        },
+        user: from.string(PRINCIPAL_BYTES_MAX)?.into(),
+        tolerated: Tags::from_canonical(read_tags(from)?),
+        mode: read_mode(from)?,
+        count: from.u8()?,
+        priority: read_priority(from)?,
+    };
+    Ok(Some(Box::new(PoolTerms {
+        class,
+        first_choice: from.u8()?,
+    })))
+}
+
+fn read_selector(from: &mut StateReader<'_>) -> ReadResult<Option<Selector>> {
+    let text = from.string(SELECTOR_BYTES_MAX)?;
+    match core::str::from_utf8(text).map(Selector::parse_exact) {
+        _ if text.is_empty() => Ok(None),
+        Ok(Ok(selector)) => Ok(Some(selector)),
+        Ok(Err(_)) | Err(_) => from.invalid_value_error(text.len(), "a selector", 0),
+    }
+}
+
+pub(super) fn write_booking_state(to: &mut StateWriter<'_>, state: Option<BookingState>) {
+    if let Some(state) = state {
+        to.u8(WITH_BOOKING);
+        to.bool(state == BookingState::Forbidden);
+    }
+}
+
+pub(super) fn read_booking_state(from: &mut StateReader<'_>) -> ReadResult<Option<BookingState>> {
+    if !from.skip_marker(WITH_BOOKING, SINCE)? {
+        return Ok(None);
+    }
+    Ok(Some(if from.bool()? {
+        BookingState::Forbidden
+    } else {
+        BookingState::Waiting
+    }))
+}
+
+pub(super) fn write_booking_name(to: &mut StateWriter<'_>, name: Option<&BookingName>) {
+    if let Some(name) = name {
+        to.u8(WITH_BOOKING);
+        to.string(&name.user);
+        to.string(&name.owner);
+        to.u64(name.target);
+    }
+}
+
+pub(super) fn read_booking_name(
+    from: &mut StateReader<'_>,
+    zone: ZoneId,
+) -> ReadResult<Option<Box<BookingName>>> {
+    if !from.skip_marker(WITH_BOOKING, SINCE)? {
+        return Ok(None);
+    }
+    Ok(Some(Box::new(BookingName {
+        zone,
+        user: from.string(PRINCIPAL_BYTES_MAX)?.into(),
+        owner: from.string(OWNER_BYTES_MAX)?.into(),
+        target: from.u64()?,
+    })))
+}
+
+pub(super) fn write_removed_users(to: &mut StateWriter<'_>, users: &BTreeSet<Box<[u8]>>) {
+    for user in users {
+        to.u8(REMOVED_USER);
+        to.string(user);
+    }
+}
+
+pub(super) fn read_removed_users(from: &mut StateReader<'_>) -> ReadResult<BTreeSet<Box<[u8]>>> {
+    let mut users = BTreeSet::new();
+    while from.skip_marker(REMOVED_USER, SINCE)? {
+        users.insert(from.string(PRINCIPAL_BYTES_MAX)?.into());
+    }
+    Ok(users)
+}
+
+pub(super) fn write_sweep(to: &mut StateWriter<'_>, machine: &Machine, zone: ZoneId) {
+    let Some(sweep) = machine.sweeps.get(&zone) else {
+        panic!("a sweep in the work list is unfinished");
+    };
+    to.u32(zone.get());
+    to.string(&sweep.last_visited);
+    to.bool(sweep.needs_rerun);
+}
+
+/// Reads a sweep into the machine, and returns the work for it.
+pub(super) fn read_sweep(
+    from: &mut StateReader<'_>,
+    machine: &mut Machine,
+) -> ReadResult<DeferredTask> {
+    let zone = ZoneId::new(from.u32()?);
+    let sweep = DeviceSweep {
+        last_visited: from.string(KEY_BYTES_MAX)?.into(),
+        needs_rerun: from.bool()?,
+    };
+    match machine.sweeps.insert(zone, sweep) {
+        None => Ok(DeferredTask::DeviceSweep(zone)),
+        Some(_) => from.invalid_value_error(0, "one sweep of the devices of a zone", 0),
+    }
+}

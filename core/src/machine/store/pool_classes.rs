@@ -1,0 +1,104 @@
+//! The waiting claims for pools, by class.
+
+use crate::base::collections::record_table::{Ref, Table};
+use crate::base::collections::sorted_index::{IndexPosition, SortedIndex};
+use crate::base::ids::ZoneId;
+use crate::machine::pool::PoolClass;
+use crate::machine::store::records::Ticket;
+use crate::machine::store::wait_queue_order::QueueKey;
+use alloc::collections::BTreeMap;
+
+/// The classes of each zone that has some.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct PoolClasses(BTreeMap<ZoneId, BTreeMap<PoolClass, ClassMembers>>);
+
+/// The claims of one class.
+#[derive(Debug, Default)]
+pub(in crate::machine) struct ClassMembers {
+    count: usize,
+    /// Those that have a client and no offer, by turn.
+    ready: SortedIndex<Ticket>,
+}
+
+fn is_ready(ticket: &Ticket) -> bool {
+    !ticket.offered && !ticket.is_passed_over()
+}
+
+impl ClassMembers {
+    pub(crate) const fn count(&self) -> usize {
+        self.count
+    }
+
+    /// The claim that the class serves next.
+    pub(crate) fn first(&self) -> Option<Ref<Ticket>> {
+        self.ready.iter_from(IndexPosition::default()).next()
+    }
+
+    /// The number of claims that are served before this turn.
+    pub(crate) fn count_before(&self, turn: QueueKey, table: &Table<Ticket>) -> usize {
+        self.ready.rank(self.seek(turn, table))
+    }
+
+    fn seek(&self, turn: QueueKey, table: &Table<Ticket>) -> IndexPosition {
+        self.ready
+            .seek(|at| table.at(at).queue_key_when_connected() < turn)
+    }
+}
+
+impl PoolClasses {
+    pub(crate) fn count_in(&self, zone: ZoneId) -> usize {
+        self.0.get(&zone).map_or(0, BTreeMap::len)
+    }
+
+    pub(crate) fn in_zone(
+        &self,
+        zone: ZoneId,
+    ) -> impl Iterator<Item = (&PoolClass, &ClassMembers)> {
+        self.0.get(&zone).into_iter().flatten()
+    }
+
+    pub(crate) fn members(&self, zone: ZoneId, class: &PoolClass) -> Option<&ClassMembers> {
+        self.0.get(&zone)?.get(class)
+    }
+
+    pub(super) fn insert(&mut self, at: Ref<Ticket>, table: &Table<Ticket>) {
+        let ticket = table.at(at);
+        let Some(class) = ticket.pool_class() else {
+            return;
+        };
+        let classes = self.0.entry(ticket.zone).or_default();
+        let members = match classes.get_mut(class) {
+            Some(known) => known,
+            None => classes.entry(class.clone()).or_default(),
+        };
+        members.count += 1;
+        if is_ready(ticket) {
+            members
+                .ready
+                .insert(members.seek(ticket.queue_key_when_connected(), table), at);
+        }
+    }
+
+    pub(super) fn remove(&mut self, at: Ref<Ticket>, table: &Table<Ticket>) {
+        let ticket = table.at(at);
+        let Some(class) = ticket.pool_class() else {
+            return;
+        };
+        let classes = self.0.entry(ticket.zone).or_default();
+        let Some(members) = classes.get_mut(class) else {
+            panic!("a claim for a pool is in its class");
+        };
+        members.count -= 1;
+        if is_ready(ticket) {
+            members
+                .ready
+                .remove(members.seek(ticket.queue_key_when_connected(), table), at);
+        }
+        if members.count == 0 {
+            classes.remove(class);
+        }
+        if classes.is_empty() {
+            self.0.remove(&ticket.zone);
+        }
+    }
+}
