@@ -150,7 +150,8 @@ fn used_address_warnings(shared: &SharedConfig, changed: &Member) -> Vec<String>
     let others = shared.members().iter();
     let others = others.filter(|it| it.node != changed.node && it.next != Some(PlannedRole::Leave));
     let warning = |other: &Member| {
-        let (id, used) = (other.node, [&other.peer, &other.client, &other.http]);
+        let id = other.node;
+        let used = [&other.peer, &other.client, &other.http];
         let mut own = [&changed.peer, &changed.client, &changed.http].into_iter();
         let address = own.find(|it| !it.is_empty() && used.contains(it))?;
         Some(format!(

@@ -13,9 +13,11 @@ use tenure_disk::{DirectoryOwner, Disk, DiskError, DiskOpener};
 ///
 /// The data is unreadable, or belongs to another server.
 pub fn check_data_fits_member_list(settings: &Settings) -> Result<(), StartError> {
+    let ClusterSource::Listed(listed) = &settings.origin else {
+        return Ok(());
+    };
     let dir = settings.data.clone();
-    let (ClusterSource::Listed(listed), Some(found)) = (&settings.origin, Disk::read_owner(&dir)?)
-    else {
+    let Some(found) = Disk::read_owner(&dir)? else {
         return Ok(());
     };
     if is_own_data(settings, listed, found)? {
@@ -42,7 +44,8 @@ fn is_own_data(
     listed: &Config,
     found: DirectoryOwner,
 ) -> Result<bool, StartError> {
-    let (dir, node) = (&settings.data, found.node);
+    let dir = &settings.data;
+    let node = found.node;
     let is_listed_cluster = found.cluster == listed.cluster();
     if is_listed_cluster && (node == listed.me() || node > listed.shared().highest_node_id()) {
         return Ok(true);

@@ -124,7 +124,8 @@ impl KeyRotation {
         self.sender
             .rotate_secrets(next.clone(), authorities)
             .await?;
-        let (data, used) = (self.data.clone(), next.clone());
+        let data = self.data.clone();
+        let used = next.clone();
         // This fails only after a panic, which is reported.
         drop(run_blocking(move || record_keys_in_use(&data, &used)).await);
         let keyring = self.security.build_keyring(&next, false);
