@@ -1,5 +1,6 @@
 //! Clusters that share a token key, addresses or a name are told apart, and show their level.
 
+use crate::tls::Cluster;
 use std::fs;
 use std::process::Command;
 use tenure_core::base::feature_level::Level;
@@ -75,28 +76,42 @@ fn a_server_with_data_refuses_the_invitation_of_another_cluster() {
         .wait_for_line(PATIENCE, "it joins", has_joined);
 }
 
-#[test]
-fn a_trial_server_does_not_ignore_its_invitation_while_the_cluster_is_down() {
-    let (mut trial, mut cluster) = (Members::bootstrap(1), Members::bootstrap(1));
-    let invitation = cluster.run_member_command(&["invite"], &[]);
-    cluster.kill(1);
-    trial.kill(1);
-    let join = format!(
-        "[join]\naddresses = [\"{}\"]\ntoken_file = \"1.token\"\n",
-        cluster.http(1)
-    );
-    fs::write(trial.config_file(1), trial.listen_config(1) + &join).expect("it can be written");
-    fs::write(trial.token_file(1), invitation).expect("it can be written");
-    assert_start_refused(&mut trial, 1, "that this server founded alone");
+/// Starts a server that has founded a cluster alone, with an invitation for an address that is down.
+fn start_lone_founder(port: u16, invitation: &str) -> Members {
+    let mut founder = Members::bootstrap(1);
+    founder.kill(1);
+    let join = format!("[join]\naddresses = ['127.0.0.1:{port}']\ntoken_file = '1.token'\n");
+    let text = format!("require_keys = true\n{}{join}", founder.listen_config(1));
+    fs::write(founder.config_file(1), text).expect("it can be written");
+    fs::write(founder.token_file(1), invitation).expect("it can be written");
+    founder.start(1);
+    wait_for_log(&mut founder, "this server joins no cluster");
+    wait_for_log(&mut founder, "this server leads");
+    founder
+}
 
-    // Without an invitation, it may be a first server with the same file as the later ones.
-    fs::remove_file(trial.token_file(1)).expect("it exists");
-    trial.start_all();
-    cluster.start_all();
-    for warning in ["this server joins no cluster", "has another cluster"] {
-        let is_it = |line: &str| line.contains(warning).then_some(());
-        trial.process(1).wait_for_line(PATIENCE, warning, is_it);
-    }
+fn wait_for_log(members: &mut Members, part: &str) {
+    let is_it = |line: &str| line.contains(part).then_some(());
+    members.process(1).wait_for_line(PATIENCE, part, is_it);
+}
+
+#[test]
+fn a_lone_founder_serves_until_the_cluster_of_its_invitation_answers() {
+    let mut cluster = Cluster::start(1);
+    let line = cluster.api_key(&["member", "invite"]);
+    let invitation = line.split_whitespace().find(|it| it.starts_with("tnr_"));
+    cluster.servers.clear();
+    let mut stale = start_lone_founder(cluster.port, &"12".repeat(32));
+    let mut trial = start_lone_founder(cluster.port, invitation.expect(&line));
+
+    let _server = cluster.serve(1);
+    wait_for_log(&mut stale, "has another cluster");
+    let (code, output) = trial.wait_for_exit(1);
+    assert_eq!(code, Some(78), "{output}");
+    assert!(output.contains("start without the invitation"), "{output}");
+    let root = stale.config_file(1).display().to_string();
+    let (code, output) = run(&["acquire", "job", "--root", &root]);
+    assert_eq!(code, Some(0), "{output}");
 }
 
 #[test]

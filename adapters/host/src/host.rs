@@ -103,6 +103,13 @@ pub enum HostError {
         "stopped, because {0}. {SUPERSEDED_ADVICE}, unless no other group has its zones (docs/operate/groups.md)"
     )]
     GroupSuperseded(tenure_core::groups::Superseded),
+    /// The server serves a cluster of its own, although the one at this address has invited it.
+    #[error(
+        "stopped, because this server has the data of a cluster that it founded alone, but an invitation to the one at {0}: \
+         to join that one, save the data with `tenure snapshot save FILE --data DIR`, and empty the directory. To stay in \
+         the present cluster, start without the invitation"
+    )]
+    InvitedElsewhere(String),
     /// The disk failed.
     #[error("stopped, because the log can't be {action}: {error}")]
     Disk {

@@ -38,10 +38,12 @@ pub(crate) use cluster_mismatch::{
     check_group_standing, check_not_superseded, poll_for_successor_cluster, write_superseded_marker,
 };
 pub use listed_member::check_data_fits_member_list;
+pub(crate) use lone_founder::stop_if_invited_by;
 pub use restore::rehearse_restore;
 
 mod cluster_mismatch;
 mod listed_member;
+mod lone_founder;
 mod moved_zones;
 mod restore;
 
@@ -343,7 +345,7 @@ async fn check_data_dir_owner(
         }),
         ClusterSource::Join(how) => {
             cluster_mismatch::check_join_target_cluster((dir, found.cluster), how, dialer).await?;
-            cluster_mismatch::check_not_founded_alone(settings, how)?;
+            lone_founder::warn_if_founded_alone(dir);
             Ok(found)
         }
         ClusterSource::FromDataDir => Ok(found),

@@ -103,12 +103,8 @@ pub(crate) async fn join(
             dialer_with_key(secrets, member, requires_keys)?.without_fallback()
         }
         Some(secrets) => dialer_with_key(secrets, member, requires_keys)?,
-        None if proof.0 == "secret" => {
-            // Only a cluster with TLS sends its token key, so the secret never goes out without TLS.
-            let dialer = Dialer::trusting(proof.1.get(32..).unwrap_or_default());
-            dialer.ok_or(JoinError::NoKey)?.without_fallback()
-        }
-        None => return Err(JoinError::NoKey),
+        // Only a cluster with TLS sends its token key, so the secret never goes out without TLS.
+        None => dialer_for_invitation(&proof.1).ok_or(JoinError::NoKey)?,
     };
     let key_id = ours.map(token_key::key_id);
     let level = Level::LATEST.get().to_string();
@@ -148,12 +144,19 @@ pub(crate) async fn join(
 
 /// Whether this is an invitation that ends with the ID of the cluster's authority. Without TLS all its
 /// digits are random.
-pub(crate) fn is_from_cluster_with_tls(
-    secret: &str,
-    secrets: &Secrets,
-) -> Result<bool, IssueError> {
+fn is_from_cluster_with_tls(secret: &str, secrets: &Secrets) -> Result<bool, IssueError> {
     let ids = Authorities::from_secrets(secrets)?.ids();
     Ok(ids.iter().any(|id| secret.ends_with(&id.to_string())))
+}
+
+/// Connects only to servers of the authority that an invitation names. `None` for other texts.
+fn dialer_for_invitation(secret: &str) -> Option<Dialer> {
+    Dialer::trusting(secret.get(32..)?).map(Dialer::without_fallback)
+}
+
+/// Like [`dialer_for_invitation`], if this is a readable invitation.
+pub(crate) fn dialer_to_inviter(proof: &JoinCredential) -> Option<Dialer> {
+    dialer_for_invitation(&credential_form_field(proof).ok()?.1)
 }
 
 /// Connects to other servers as one that has the token key.

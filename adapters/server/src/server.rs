@@ -163,7 +163,8 @@ impl Server {
         let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
-        spawn_member_discovery(settings, (security.dialer(), finder), host.status(), is_new);
+        let dialer = security.dialer();
+        spawn_member_discovery(settings, dialer, finder, &sender, host.status(), is_new);
         report.on_listening();
         Ok(Self {
             host,
@@ -363,21 +364,31 @@ fn build_metrics(sender: &NodeSender, certs: &OperatorCerts) -> (Registry, Metri
 /// has run before also asks there for a cluster that replaces its own.
 fn spawn_member_discovery(
     settings: &Settings,
-    (dialer, finder): (Dialer, DiscoveryHandle),
+    dialer: Dialer,
+    finder: DiscoveryHandle,
+    node: &NodeSender,
     status: watch::Receiver<Status>,
     is_new: bool,
 ) {
-    if let ClusterSource::Join(Join { addresses, .. }) = &settings.origin {
+    if let ClusterSource::Join(Join { addresses, proof }) = &settings.origin {
         // The founders of a group have joined at its home, which is another cluster.
         let home = members_file::load_config(&settings.data).filter(|it| it.directory().is_home());
         for name in addresses.iter().filter(|_| !is_new) {
             let at = (dialer.clone(), name.clone());
-            drop(spawn(first_start::poll_for_successor_cluster(
+            let is_foreign = first_start::poll_for_successor_cluster(
                 at,
                 home.as_ref().map(SharedConfig::cluster),
                 finder.clone(),
                 status.clone(),
-            )));
+            );
+            let dir = settings.data.clone();
+            let stop =
+                first_start::stop_if_invited_by(name.clone(), proof.clone(), dir, node.clone());
+            drop(spawn(async move {
+                if is_foreign.await {
+                    stop.await;
+                }
+            }));
         }
         let at = (dialer, addresses.clone());
         drop(spawn(moved_member_discovery::discover_members(

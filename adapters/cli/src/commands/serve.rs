@@ -342,7 +342,9 @@ impl ParentProcess {
 fn host_error_to_exit(error: HostError) -> Exit {
     let code = match &error {
         HostError::Removed(_) | HostError::Halt(HaltReason::Removed { .. }) => Code::NotPermitted,
-        HostError::Superseded(_) | HostError::GroupSuperseded(_) => Code::Config,
+        HostError::Superseded(_)
+        | HostError::GroupSuperseded(_)
+        | HostError::InvitedElsewhere(_) => Code::Config,
         HostError::Halt(_) | HostError::Failed(_) | HostError::Disk { .. } => Code::Stopped,
     };
     Exit::new(code, error)

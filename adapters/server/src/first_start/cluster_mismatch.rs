@@ -2,9 +2,7 @@
 
 use crate::data_dir::members_file;
 use crate::data_dir::small_files;
-use crate::join;
-use crate::settings::{Join, JoinCredential, Settings};
-use crate::token_key;
+use crate::settings::Join;
 use std::fmt::Display;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -26,7 +24,7 @@ const SUPERSEDED: &str = "superseded";
 /// How long a name may take to resolve. The system waits 5 s for a name server that is down.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(7);
 /// How long a server may take to name its cluster.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a server does not use its data directory.
 #[derive(Debug, thiserror::Error)]
@@ -62,13 +60,6 @@ pub enum OtherClusterError {
          the same cluster, the token key here is older than that of the other servers: copy their newest file"
     )]
     OtherKey(PathBuf, String),
-    /// The server is to join a cluster, but has founded one of its own, as for a trial.
-    #[error(
-        "{0} has the data of a cluster that this server founded alone: to join another one, save the data with \
-         `tenure snapshot save FILE --data DIR`, and empty the directory. To stay in the present cluster, start \
-         without the invitation"
-    )]
-    FoundedAlone(PathBuf),
 }
 
 /// Records what replaces the cluster of `dir`, so that no restart serves its data.
@@ -115,6 +106,15 @@ enum ClusterProbe {
     OtherKey,
 }
 
+impl ClusterProbe {
+    fn is_foreign_to(self, own: ClusterId) -> bool {
+        match self {
+            Self::Cluster(other) => other != own && !other.succeeds(own) && !own.succeeds(other),
+            Self::OtherKey => true,
+        }
+    }
+}
+
 /// Compares the cluster of the data in `dir` with the one that the server is told to join. The
 /// invitation may stay in the settings after it was used, and all members may start at once. So the
 /// server starts if none answers.
@@ -153,48 +153,6 @@ pub(super) async fn check_join_target_cluster(
     }
 }
 
-/// Refuses an invitation for a server whose cluster never had another member, and expects none. This needs
-/// no answer from another server. The first server of a cluster may have the same `[join]` as the others,
-/// so it starts unless its address or the invitation shows that another cluster is meant.
-pub(super) fn check_not_founded_alone(
-    settings: &Settings,
-    how: &Join,
-) -> Result<(), OtherClusterError> {
-    let is_alone = |it: &SharedConfig| {
-        it.highest_node_id() == super::FOUNDER
-            && it.invites().is_empty()
-            && it.directory().is_home()
-    };
-    let Some(known) = members_file::load_config(&settings.data).filter(is_alone) else {
-        return Ok(());
-    };
-    let has_moved = known
-        .members()
-        .iter()
-        .all(|it| it.peer != settings.member.peer);
-    let is_foreign = |secret: &str| {
-        let secrets = token_key::load(&settings.token_key);
-        has_moved
-            || secrets
-                .is_ok_and(|it| matches!(join::is_from_cluster_with_tls(secret, &it), Ok(false)))
-    };
-    let means_another = match &how.proof {
-        Some(JoinCredential::Invitation(invitation)) => is_foreign(invitation.digits()),
-        Some(JoinCredential::TokenFile(file)) => {
-            join::read_invitation(file).is_ok_and(|it| is_foreign(&it))
-        }
-        Some(JoinCredential::Id(id)) => has_moved && *id != super::FOUNDER,
-        None => false,
-    };
-    if means_another {
-        return Err(OtherClusterError::FoundedAlone(settings.data.clone()));
-    }
-    tracing::warn!(
-        "this server joins no cluster: it has the data of one that it founded alone, and serves that"
-    );
-    Ok(())
-}
-
 /// The answer that forbids the start, if any. An address that has gone to another cluster does no harm
 /// while another one leads to the `own` cluster.
 fn find_conflicting_cluster(
@@ -212,13 +170,14 @@ fn find_conflicting_cluster(
 
 /// Asks at an address to join until a server there names its cluster, which may replace this one.
 /// That server may have been down at this one's start. Runs at most until this server stops. It
-/// warns of an answer that is not from the `expected` cluster.
+/// warns of an answer that is not from the `expected` cluster. Returns whether all answers are from
+/// clusters that no restore relates to this one.
 pub(crate) async fn poll_for_successor_cluster(
     (dialer, name): (Dialer, String),
     expected: Option<ClusterId>,
     finder: DiscoveryHandle,
     status: watch::Receiver<Status>,
-) {
+) -> bool {
     while status.has_changed().is_ok() {
         let answers = probe_cluster_ids(dialer.clone(), name.clone()).await;
         for found in &answers {
@@ -233,10 +192,11 @@ pub(crate) async fn poll_for_successor_cluster(
             }
         }
         if !answers.is_empty() {
-            return;
+            return answers.iter().all(|it| it.is_foreign_to(finder.cluster()));
         }
         clock::sleep(ANSWER_TIMEOUT).await;
     }
+    false
 }
 
 /// Asks all addresses of a name at once.
@@ -267,6 +227,18 @@ async fn probe_cluster_ids(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
 mod tests {
     use super::{ClusterProbe, find_conflicting_cluster};
     use tenure_core::base::ids::ClusterId;
+
+    #[test]
+    fn a_cluster_is_not_foreign_to_its_restored_one() {
+        let old = ClusterId([1; 16]);
+        let related = [old, old.successor([3; 8])];
+        for own in related {
+            assert!(ClusterProbe::Cluster(ClusterId([2; 16])).is_foreign_to(own));
+            for other in related {
+                assert!(!ClusterProbe::Cluster(other).is_foreign_to(own));
+            }
+        }
+    }
 
     #[test]
     fn only_the_own_cluster_outweighs_a_foreign_one_and_nothing_a_successor() {
