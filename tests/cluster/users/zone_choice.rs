@@ -90,3 +90,15 @@ fn a_login_saves_only_a_zone_that_the_user_has_chosen_and_may_use() {
     team.assert_note("login --zone default", "commands use the zone default;");
     assert_done(&team.run("$0 acquire desk"));
 }
+
+#[test]
+fn an_admin_with_another_zone_allows_what_was_refused() {
+    let team = Team::start();
+    team.cluster.change(&["user", "allow", "ann", "lock desk"]);
+    let admin = team.cluster.api_key(&["user", "add", "boss", "--admin"]);
+    let claim = || team.cluster.run_as(&team.api_key, &["acquire", "phone/1"]);
+    let refusal = text(&claim().stderr);
+    let in_lab = refusal.replace("tenure user", "export TENURE_ZONE=lab; tenure user");
+    team.cluster.run_suggested(&in_lab, &admin);
+    assert_done(&claim());
+}

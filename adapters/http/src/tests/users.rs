@@ -35,7 +35,7 @@ fn a_job_locks_what_it_may_and_nothing_else() {
         let refused = send(Method::POST, "/v1/locks/billing/7").await;
         refused.assert_problem(403, "forbidden", None);
         let detail = "user ci may not lock billing/7 in zone default; an admin can allow it: \
-                      tenure user allow 'ci' 'lock billing/7'";
+                      tenure user allow 'ci' 'lock billing/7' --zone 'default'";
         assert_eq!(refused.str("detail"), detail);
         assert!(is_forbidden(&send(Method::GET, "/v1/users").await));
         assert!(is_forbidden(&send(Method::GET, "/metrics").await));

@@ -51,7 +51,7 @@ fn a_user_has_so_many_locks_held_and_waited_for() {
     let (ticket, _) = world.queued(key(1), wait.clone());
     let refused = world.execute(key(2), lease("c"));
     let text = "user ann may hold and wait for 2 locks at once in zone default; an admin can allow more: \
-                tenure user allow 'ann' 'lock LOCKS' --max-locks N";
+                tenure user allow 'ann' 'lock LOCKS' --zone 'default' --max-locks N";
     let Answer::Refused(refusal) = &refused else {
         panic!("{refused:?}")
     };

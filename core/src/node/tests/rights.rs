@@ -469,7 +469,7 @@ fn a_refusal_names_the_user_the_operation_and_how_to_allow_it() {
     };
     let refused = failure_text(request_as(&mut world, "lock", acquire("billing/7", 0)));
     let expected = "user lock may not lock billing/7 in zone default; an admin can allow it: \
-                tenure user allow 'lock' 'lock billing/7'";
+                tenure user allow 'lock' 'lock billing/7' --zone 'default'";
     assert_eq!(refused, expected);
     let unknown = failure_text(request_as(&mut world, "unknown", acquire("a", 0)));
     assert!(unknown.starts_with("unknown API key"), "{unknown}");

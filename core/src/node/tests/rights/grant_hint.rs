@@ -18,7 +18,7 @@ fn advised_right(target: DeniedTarget) -> Right {
     let (_, locks) = text.rsplit_once("allow 'ci' 'lock ").unwrap();
     right(
         Verb::Lock,
-        locks.strip_suffix('\'').unwrap().trim(),
+        locks.strip_suffix("' --zone 'default'").unwrap().trim(),
         Some(0),
     )
 }

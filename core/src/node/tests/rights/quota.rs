@@ -52,7 +52,7 @@ fn a_user_begins_so_much_in_a_second_and_keeps_what_there_is() {
     granted(&mut world, "lock", acquire("deploy/b", 0));
     let refused = failure(request_as(&mut world, "lock", acquire("deploy/c", 0)));
     let text = "user lock may start 2 changes a second in zone default; an admin can allow more: \
-                tenure user allow 'lock' 'lock LOCKS' --rate N";
+                tenure user allow 'lock' 'lock LOCKS' --zone 'default' --rate N";
     assert_eq!(refused.to_string(), text);
     granted(&mut world, "admin", acquire("deploy/c", 0));
     let renew = ClientRequest::Renew {
@@ -151,7 +151,7 @@ fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
     };
     let message = no.to_string();
     assert!(
-        message.contains("allow 'lock+*' 'lock deploy/a' --max-locks N"),
+        message.contains("allow 'lock+*' 'lock deploy/a' --zone 'default' --max-locks N"),
         "{message}"
     );
     limit(&mut world, "lock+*", 1, 0);
