@@ -235,7 +235,7 @@ impl SharedConfig {
     }
 
     /// The state that a zone has apart from the freeze of a restore.
-    pub(super) fn configured_access(&self, zone: ZoneId) -> Access {
+    pub(crate) fn configured_access(&self, zone: ZoneId) -> Access {
         self.restricted.get(&zone).copied().unwrap_or_default()
     }
 

@@ -85,7 +85,7 @@ impl Machine {
             return Err(Refusal::IdentifierInUse);
         }
         if self.shared.access(zone) != Access::Open {
-            return Err(self.closed_zone_refusal());
+            return Err(self.closed_zone_refusal(zone));
         }
         let sessions_max =
             min_of_limit_and_quota(self.limits.sessions, self.shared.quota(zone).sessions);

@@ -92,7 +92,7 @@ impl Machine {
         push: PushFields<'_>,
     ) -> Result<(Item, Option<Ref<Item>>), Refusal> {
         if self.shared.access(zone) != Access::Open {
-            return Err(self.closed_zone_refusal());
+            return Err(self.closed_zone_refusal(zone));
         }
         let (state, until) = match push.delay_ms {
             0 => (ItemState::Waiting, ClusterTime::ZERO),

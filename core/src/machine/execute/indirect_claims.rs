@@ -167,7 +167,7 @@ impl Machine {
     ) -> Result<ResolvedLocks, Refusal> {
         let zone = command.zone;
         if self.shared.access(zone) != Access::Open {
-            return Err(self.closed_zone_refusal());
+            return Err(self.closed_zone_refusal(zone));
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
         self.check_owner_holds_none(
@@ -438,7 +438,7 @@ impl Machine {
             Err(refusal) => return self.refuse_ticket(at, refusal, events),
         };
         if self.shared.access(zone) == Access::Frozen {
-            return self.refuse_ticket(at, self.closed_zone_refusal(), events);
+            return self.refuse_ticket(at, self.closed_zone_refusal(zone), events);
         }
         match self.find_earlier_worker((zone, queue_key), &parts) {
             Ok(Some(workers)) => {

@@ -75,7 +75,7 @@ impl Machine {
         } else if grant.revoked_until().is_some() {
             Err(Refusal::Revoked)
         } else if self.shared.access(zone) == Access::Frozen {
-            Err(self.closed_zone_refusal())
+            Err(self.closed_zone_refusal(zone))
         } else {
             Ok(at)
         }

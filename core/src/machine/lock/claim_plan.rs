@@ -65,7 +65,7 @@ impl Machine {
             ..
         } = *claim;
         if self.shared.access(zone) != Access::Open {
-            return Err(self.closed_zone_refusal());
+            return Err(self.closed_zone_refusal(zone));
         }
         self.check_taints(zone, &acquire.parts, &acquire.tolerates)?;
         self.check_owner_holds_none(zone, claim.user, acquire.owner.as_deref(), &acquire.parts)?;

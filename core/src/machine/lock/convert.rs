@@ -92,7 +92,7 @@ impl Machine {
             return Err(Refusal::Revoked);
         }
         if self.shared.access(zone) == Access::Frozen {
-            return Err(self.closed_zone_refusal());
+            return Err(self.closed_zone_refusal(zone));
         }
         if changes
             .iter()

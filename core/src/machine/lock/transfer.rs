@@ -66,7 +66,7 @@ impl Machine {
             return Err(Refusal::Entered { entered });
         }
         if self.shared.access(zone) == Access::Frozen {
-            return Err(self.closed_zone_refusal());
+            return Err(self.closed_zone_refusal(zone));
         }
         if self.grants.at(grant).revoked_until().is_some() {
             return Err(Refusal::Revoked); // the holder can't choose the next one any more

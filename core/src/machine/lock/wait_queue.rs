@@ -219,7 +219,8 @@ impl Machine {
         } else if let Some(again) = again {
             self.reenter_from_queue(at, again, events);
         } else if self.shared.access(self.tickets.at(at).zone) == Access::Frozen {
-            self.refuse_ticket(at, self.closed_zone_refusal(), events);
+            let refusal = self.closed_zone_refusal(self.tickets.at(at).zone);
+            self.refuse_ticket(at, refusal, events);
         } else if let Some(capacity) = beyond {
             self.refuse_ticket(at, Refusal::HasCapacity { capacity }, events);
         } else if let Some(by) = stuck {

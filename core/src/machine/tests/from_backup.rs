@@ -292,3 +292,17 @@ fn a_freeze_and_the_states_of_zones_do_not_end_each_other() {
     apply_change(&mut new, Change::end_of_freeze());
     assert_eq!(new.machine.shared.access(ZoneId::new(0)), Access::Draining);
 }
+
+#[test]
+fn a_zone_that_stays_closed_after_a_freeze_promises_no_time() {
+    let mut old = founded_at(FOUNDED);
+    old.machine.shared = genesis(1);
+    let mut new = restored(&mut old, frozen_for(60));
+    for access in [Access::Draining, Access::Frozen, Access::Open] {
+        let name = "default".into();
+        apply_change(&mut new, Change::Access { name, access });
+        let answer = new.execute(RetryIdentity::None, lease("lost"));
+        let stays_closed = answer == Answer::Refused(Refusal::ZoneClosed);
+        assert_eq!(stays_closed, access != Access::Open, "{answer:?}");
+    }
+}
