@@ -506,3 +506,14 @@ fn a_rehearsal_checks_the_key_and_replaces_nothing() {
     groups.restart(1);
     groups.fence_of_new_lock(HOME, "shop", "later");
 }
+
+#[test]
+fn a_rehearsal_shows_the_longest_ttl_with_its_lock_delay() {
+    let groups = Groups::home_only(&[]);
+    groups.operate(HOME, "acquire job --ttl 1h --lock-delay 10s");
+    let words = format!("snapshot rehearse {}", groups.save_backup(HOME).display());
+    let shown = groups.operate(HOME, &words).0;
+    assert!(shown.contains("lock delay, is 61 min."), "{shown}");
+    let json = groups.operate(HOME, &format!("{words} -o json")).0;
+    assert!(json.contains("\"longest_ttl_ms\":3610000"), "{json}");
+}

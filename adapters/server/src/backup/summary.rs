@@ -49,6 +49,11 @@ impl Backup {
         others.map(|(_, zone)| zone.name.as_str()).collect()
     }
 
+    /// The longest ttl in the backup, with its lock delay.
+    pub fn longest_ttl_ms(&self) -> Option<u64> {
+        self.machine.longest_ttl_ms()
+    }
+
     /// How many records of each kind the backup has.
     pub fn record_counts(&self) -> [(&'static str, usize); 7] {
         let machine = &self.machine;

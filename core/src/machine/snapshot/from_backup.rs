@@ -16,7 +16,7 @@ use crate::base::ids::{ClusterId, Fence, SessionId, Slot};
 use crate::base::time::TimeOfDay;
 use crate::config::SharedConfig;
 use crate::machine::expiry::entry_work_budget::WorkBudget;
-use crate::machine::store::records::SessionEnding;
+use crate::machine::store::records::{Expiry, SessionEnding};
 use crate::machine::{LogPosition, Machine, SLOT_MAX, StateScope};
 use crate::protocol::answer::Refusal;
 use alloc::vec::Vec;
@@ -110,6 +110,20 @@ impl Machine {
     pub fn highest_granted_fence(&self) -> Fence {
         let of_zones = self.zones.values().map(|zone| zone.fence);
         of_zones.fold(self.fence_floor, Fence::max)
+    }
+
+    /// The longest ttl of a lease or session, with its lock delay. It visits all of them.
+    pub fn longest_ttl_ms(&self) -> Option<u64> {
+        let of_grants = self.grants.iter().filter_map(|(_, grant)| {
+            let ttl_ms = match grant.expiry()? {
+                Expiry::Lease(lease) => lease.ttl_ms,
+                Expiry::Session { session, .. } => self.sessions.at(*session).ttl_ms,
+                Expiry::Static { .. } => return None,
+            };
+            Some(u64::from(ttl_ms) + u64::from(grant.delay_ms))
+        });
+        let of_sessions = self.sessions.iter().map(|(_, it)| u64::from(it.ttl_ms));
+        of_grants.chain(of_sessions).max()
     }
 
     /// The first state of the new cluster with the configuration `genesis`. It has the zones, users,

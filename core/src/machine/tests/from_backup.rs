@@ -306,3 +306,16 @@ fn a_zone_that_stays_closed_after_a_freeze_promises_no_time() {
         assert_eq!(stays_closed, access != Access::Open, "{answer:?}");
     }
 }
+
+#[test]
+fn the_longest_ttl_is_that_of_a_lease_or_a_session() {
+    let mut world = founded_at(FOUNDED);
+    let forever = acquire("static", Exclusive, Lifetime::Static, 0);
+    world.granted(RetryIdentity::None, forever);
+    assert_eq!(world.machine.longest_ttl_ms(), None);
+    let short = acquire("short", Exclusive, Lifetime::Lease { ttl_ms: 20_000 }, 0);
+    world.granted(RetryIdentity::None, short);
+    assert_eq!(world.machine.longest_ttl_ms(), Some(20_000));
+    world.session(60_000, "web-1");
+    assert_eq!(world.machine.longest_ttl_ms(), Some(60_000));
+}

@@ -2,6 +2,7 @@
 
 use crate::args::{ServiceArgs, ServiceOutputArgs, parse_duration, path_parser};
 use crate::connect::http;
+use crate::output::duration::format_duration_rounded_up;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{OutputFormat, print_line, print_lines};
@@ -330,6 +331,7 @@ fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
             "index": index.get(),
             "fence": fence.get(),
             "losses": losses,
+            "longest_ttl_ms": backup.longest_ttl_ms(),
         });
         for (kind, count) in backup.record_counts() {
             json[kind] = count.into();
@@ -345,6 +347,11 @@ fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
         "After a restore:".to_owned(),
     ];
     report.extend(losses.iter().map(|loss| format!("  {loss}")));
+    if let Some(ttl) = backup.longest_ttl_ms().map(format_duration_rounded_up) {
+        report.push(format!(
+            "The longest ttl in the backup, with its lock delay, is {ttl}. --freeze must also cover longer ones granted since."
+        ));
+    }
     report.push(KEEP_THE_KEY.to_owned());
     report
 }
