@@ -517,3 +517,23 @@ fn a_rehearsal_shows_the_longest_ttl_with_its_lock_delay() {
     let json = groups.operate(HOME, &format!("{words} -o json")).0;
     assert!(json.contains("\"longest_ttl_ms\":3610000"), "{json}");
 }
+
+#[test]
+fn home_tells_of_the_freeze_of_a_restored_group() {
+    const FROZEN: &str = "has frozen the zones of group perth for another";
+    let mut groups = Groups::start(&[], 1);
+    groups.fence_of_new_lock(1, "shop", "saved");
+    let backup = groups.save_backup(1);
+    groups.servers[1].kill();
+    let options = format!("--freeze 1h --join {}", groups.http(HOME));
+    groups.servers[1] = groups.restore(1, &backup, &options);
+    groups.wait_until_ready(1);
+    for words in ["doctor", "zone ls", "zone shop state=open"] {
+        wait_until(words, || {
+            let output = groups.try_operate(HOME, words);
+            (text(&output.stdout) + &text(&output.stderr)).contains(FROZEN)
+        });
+    }
+    groups.operate(1, "config set freeze=off");
+    assert!(!groups.operate(HOME, "zone ls").1.contains(FROZEN));
+}

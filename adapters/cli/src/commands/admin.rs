@@ -6,6 +6,7 @@ mod config_change;
 pub(crate) mod doctor;
 pub(crate) mod force_unlock;
 pub(crate) mod group;
+mod group_freezes;
 mod history_deletion;
 pub(crate) mod kill;
 pub(crate) mod member;

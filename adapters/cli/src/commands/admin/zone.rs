@@ -4,6 +4,7 @@ use crate::args::ZoneArgs;
 use crate::commands::admin::config_change::{
     print_config_change, send_config_change, split_settings,
 };
+use crate::commands::admin::group_freezes::warn_of_frozen_groups;
 use crate::connect::http::{self, percent_encode};
 use crate::output::exit::Exit;
 use crate::output::print::{self, OutputFormat};
@@ -19,6 +20,9 @@ pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
     match (name, &*zone.settings) {
         ("ls" | "list", []) => {
             let config = http::fetch_shared_config(&view.service, "/v1/config").await?;
+            if has_groups(&config) {
+                warn_of_frozen_groups(&view.service).await;
+            }
             match view.output {
                 OutputFormat::Json => print::print_lines(array_or_empty(&config["zones"])),
                 OutputFormat::Table => print_zones(&config),
@@ -45,7 +49,11 @@ async fn change_zone(
 ) -> Result<(), Exit> {
     let path = format!("/v1/zones/{}", percent_encode(name));
     let form = split_settings(settings)?;
+    let sets_state = form.iter().any(|(name, _)| *name == "state");
     let changed = send_config_change(method, &path, form, zone.expect, &zone.view.service).await?;
+    if sets_state {
+        warn_of_frozen_groups(&zone.view.service).await;
+    }
     match zone.view.output {
         OutputFormat::Json => print::print_line(changed),
         OutputFormat::Table => print_config_change(&changed),
@@ -58,10 +66,15 @@ pub(super) fn print_zones(config: &Value) -> Result<(), Exit> {
     ];
     let zones = array_or_empty(&config["zones"]);
     let rows = zones.iter().map(zone_row);
-    match zones.iter().any(|zone| zone["group"].is_string()) {
+    match has_groups(config) {
         true => TablePrinter::new(COLUMNS).print_page(rows),
         false => TablePrinter::new(without_group(COLUMNS)).print_page(rows.map(without_group)),
     }
+}
+
+fn has_groups(config: &Value) -> bool {
+    let zones = array_or_empty(&config["zones"]);
+    zones.iter().any(|zone| zone["group"].is_string())
 }
 
 fn without_group<T>([name, locks, tickets, sessions, state, rate, _]: [T; 7]) -> [T; 6] {

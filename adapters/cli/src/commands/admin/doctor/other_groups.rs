@@ -3,6 +3,7 @@
 use super::{Check, alerts};
 use crate::args::ServiceArgs;
 use crate::commands::admin::group::describe_lag;
+use crate::commands::admin::group_freezes::{describe_freeze, http_addresses};
 use crate::connect::http;
 use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
 use crate::output::text::join_with;
@@ -53,6 +54,13 @@ fn check_move(last: &Value) -> Option<Check> {
     })
 }
 
+fn check_freeze(freeze: String) -> Check {
+    alerts::ZONE_CLOSED
+        .error(freeze)
+        .with_cause("leases of the lost group may still run")
+        .with_fix("wait; or, if all their holders have stopped, run `config set freeze=off` at one of its servers")
+}
+
 async fn check_group(group: Value) -> Option<Check> {
     let name = safe_json_text(&group["name"]);
     let zones = join_with(
@@ -72,12 +80,11 @@ async fn check_group(group: Value) -> Option<Check> {
             )
         }
         "founding" | "started" => {
-            let servers = array_or_empty(&group["servers"]).iter();
-            let servers = Vec::from_iter(servers.map(|it| str_or_empty(&it["http"]).to_owned()));
+            let servers = http_addresses(&group);
             // The list needs a majority, and no right beyond that for this command.
-            let failure = http::get_from_any(&servers, TIMEOUT, "/v1/groups")
-                .await
-                .err()?;
+            let Err(failure) = http::get_from_any(&servers, TIMEOUT, "/v1/groups").await else {
+                return describe_freeze(group.clone()).await.map(check_freeze);
+            };
             let check = alerts::GROUP_DOWN.error(format!("group {name} does not answer"));
             // Not a whole command, which would get this group's `--root` and `--endpoints`.
             let fix = "run `doctor` at one of its servers, or start them";
