@@ -55,8 +55,9 @@ fn check_move(last: &Value) -> Option<Check> {
 }
 
 fn check_freeze(freeze: String) -> Check {
-    alerts::ZONE_CLOSED
-        .error(freeze)
+    let mut check = alerts::ZONE_CLOSED.error(freeze);
+    check.group = GROUP;
+    check
         .with_cause("leases of the lost group may still run")
         .with_fix("wait; or, if all their holders have stopped, run `config set freeze=off` at one of its servers")
 }
