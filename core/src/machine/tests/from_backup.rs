@@ -292,3 +292,30 @@ fn a_freeze_and_the_states_of_zones_do_not_end_each_other() {
     apply_change(&mut new, Change::end_of_freeze());
     assert_eq!(new.machine.shared.access(ZoneId::new(0)), Access::Draining);
 }
+
+#[test]
+fn a_zone_that_stays_closed_after_a_freeze_promises_no_time() {
+    let mut old = founded_at(FOUNDED);
+    old.machine.shared = genesis(1);
+    let mut new = restored(&mut old, frozen_for(60));
+    for access in [Access::Draining, Access::Frozen, Access::Open] {
+        let name = "default".into();
+        apply_change(&mut new, Change::Access { name, access });
+        let answer = new.execute(RetryIdentity::None, lease("lost"));
+        let stays_closed = answer == Answer::Refused(Refusal::ZoneClosed);
+        assert_eq!(stays_closed, access != Access::Open, "{answer:?}");
+    }
+}
+
+#[test]
+fn the_longest_ttl_is_that_of_a_lease_or_a_session() {
+    let mut world = founded_at(FOUNDED);
+    let forever = acquire("static", Exclusive, Lifetime::Static, 0);
+    world.granted(RetryIdentity::None, forever);
+    assert_eq!(world.machine.longest_ttl_ms(), None);
+    let short = acquire("short", Exclusive, Lifetime::Lease { ttl_ms: 20_000 }, 0);
+    world.granted(RetryIdentity::None, short);
+    assert_eq!(world.machine.longest_ttl_ms(), Some(20_000));
+    world.session(60_000, "web-1");
+    assert_eq!(world.machine.longest_ttl_ms(), Some(60_000));
+}
