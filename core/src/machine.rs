@@ -97,9 +97,10 @@ pub use view::lock_events::{Claimant, DetailedEventPage, EventPage, LockEvent};
 pub use view::old_token_key_usage::OldTokenCount;
 pub use view::queue_position::PositionView;
 pub(crate) use view::read_budget::ReadBudget;
+pub use view::request_state::RequestState;
 pub use view::sessions::{SessionView, WaitingView};
-pub use view::wait_for_graph::{BlockedView, BlockerView};
-pub use view::{HolderView, LockView, TicketView, WaiterView, ZoneUsage};
+pub use view::wait_for_graph::{BlockedView, BlockerView, SetAsideReason};
+pub use view::{HolderView, LockView, TicketView, WaiterNames, WaiterView, ZoneUsage};
 
 /// The limits of a machine. They must be equal on all servers of a cluster, or their states would
 /// differ.

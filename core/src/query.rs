@@ -8,14 +8,15 @@ pub use crate::machine::limit::LimitView;
 pub use crate::machine::work_queue::{ItemFailure, ItemState, ItemView, QueueView};
 pub use crate::machine::{
     BlockedView, BlockerView, Claimant, DetailedEventPage, DryRun, EventPage, HolderView,
-    LockEvent, LockView, MetadataView, PositionView, SessionView, TaintedPrefix, Verdict,
-    WaiterView, WaitingView, ZoneUsage,
+    LockEvent, LockView, MetadataView, PositionView, RequestState, SessionView, SetAsideReason,
+    TaintedPrefix, Verdict, WaiterNames, WaiterView, WaitingView, ZoneUsage,
 };
 use crate::machine::{Machine, ReadBudget};
 pub use crate::protocol::history_record::Claim;
 use crate::protocol::key::{Key, has_reserved_pairs};
 pub use crate::protocol::limit_group_pattern::Group;
 pub use crate::protocol::lock_event::{EventId, LockEventKind};
+use crate::protocol::pool::Pool;
 pub use crate::protocol::selector::{Selector, SelectorError};
 use crate::protocol::tags::Tags;
 pub use crate::protocol::worker_request::ChannelOrder;
@@ -126,6 +127,11 @@ pub fn list_locks(machine: &Machine, zone: ZoneId, listing: &Listing, now: Clust
 /// How often a selector reads a key at most, if there is one.
 fn selector_term_count(selector: Option<&Selector>) -> usize {
     selector.map_or(0, Selector::term_count)
+}
+
+/// Whether a condition on labels selects only locks that have some.
+fn selects_only_devices(labels: Option<&Selector>) -> bool {
+    labels.is_some_and(Pool::needs_labels)
 }
 
 /// Whether a key begins with `prefix`, and the selector matches it if there is one. A key with

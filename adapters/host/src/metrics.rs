@@ -373,6 +373,8 @@ const fn refusal_code(reply: &Reply) -> Option<Code> {
         | Reply::Servers { .. }
         | Reply::Snapshot { .. }
         | Reply::Extract(_)
+        | Reply::WaiterNames(_)
+        | Reply::RequestState { .. }
         | Reply::Me { .. } => None,
     }
 }

@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 use bytes::Bytes;
 use core::ops::Bound;
 
+mod booking_start;
 pub(super) mod contended;
 pub(super) mod grant_validity;
 pub(super) mod history;
@@ -27,6 +28,7 @@ pub(super) mod lock_events;
 pub(super) mod old_token_key_usage;
 pub(super) mod queue_position;
 pub(super) mod read_budget;
+pub(super) mod request_state;
 pub(super) mod sessions;
 pub(super) mod wait_for_graph;
 
@@ -109,6 +111,17 @@ pub struct WaiterView {
     pub priority: u8,
     /// Whether it waits for the removal of a taint. Meanwhile all others go first.
     pub is_tainted: bool,
+}
+
+/// Who has made a waiting claim. [`WaiterView`] is part of the client's API, and cannot gain fields.
+#[derive(Clone, Debug, Eq, PartialEq)]
+pub struct WaiterNames {
+    /// The claim's ticket.
+    pub ticket: TicketId,
+    /// Empty if the client did not authenticate.
+    pub user: Bytes,
+    /// Empty if the claim has no owner.
+    pub owner: Bytes,
 }
 
 /// A claim that still waits.
@@ -258,17 +271,22 @@ impl Machine {
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in the order of keys.
     /// This includes locks whose holders have expired but have not been removed yet. With
-    /// `needs_data` it visits only those with data or a gate, which are usually far fewer.
+    /// `only_devices` it visits only those with labels, which are usually far fewer.
     pub(crate) fn stored_locks_from<'a>(
         &'a self,
         zone: ZoneId,
         from: Bound<&[u8]>,
-        needs_data: bool,
+        only_devices: bool,
     ) -> impl Iterator<Item = StoredLock<'a>> + use<'a> {
         let locks = self.locks.iter_from(zone, from).map(|(_, lock)| lock);
-        let mut locks = locks.take_while(move |_| !needs_data).peekable();
-        let records = self.metadata.iter_from(zone, from);
-        let mut written = records.map(|(_, metadata)| &*metadata.key).peekable();
+        let mut locks = locks.take_while(move |_| !only_devices).peekable();
+        let all = (!only_devices).then(|| self.metadata.iter_from(zone, from).map(|(_, it)| it));
+        let devices = only_devices.then(|| self.metadata.devices_from(zone, from));
+        let records = all
+            .into_iter()
+            .flatten()
+            .chain(devices.into_iter().flatten());
+        let mut written = records.map(|metadata| &*metadata.key).peekable();
         core::iter::from_fn(move || {
             let next_written = written.peek().copied();
             let lock = locks.next_if(|lock| next_written.is_none_or(|key| *lock.key <= *key));
@@ -292,7 +310,12 @@ impl Machine {
         self.stored_lock(zone, &record.filter(|it| it.zone == zone)?.key)
     }
 
-    /// One of those locks.
+    /// The lock with labels that a random number selects.
+    pub(crate) fn sample_device(&self, zone: ZoneId, random: u64) -> Option<StoredLock<'_>> {
+        self.stored_lock(zone, &self.metadata.sample_device(zone, random)?.key)
+    }
+
+    /// A lock that [`Self::stored_locks_from`] visits.
     pub(crate) fn stored_lock(&self, zone: ZoneId, key: &[u8]) -> Option<StoredLock<'_>> {
         let lock = self.locks.get(zone, key);
         let written = || self.metadata.get(zone, key).map(|metadata| &*metadata.key);
@@ -370,6 +393,33 @@ impl Machine {
         }
     }
 
+    fn shown_waiters<'a>(
+        &'a self,
+        lock: &'a Lock,
+    ) -> impl Iterator<Item = (&'a Ticket, &'a QueueEntry)> {
+        self.waiters_of_lock(lock)
+            .take(WAITERS_SHOWN_MAX + EXPIRED_SKIPPED_MAX)
+            .filter(|(ticket, _)| self.is_ticket_alive(ticket))
+            .take(WAITERS_SHOWN_MAX)
+    }
+
+    /// The names of the waiters in the view of a lock.
+    pub(crate) fn waiter_names(&self, zone: ZoneId, key: &Key) -> Vec<WaiterNames> {
+        let lock = self.locks.get(zone, key.as_bytes());
+        let waiters = lock.into_iter().flat_map(|it| self.shown_waiters(it));
+        Vec::from_iter(waiters.map(|(ticket, _)| self.names_of_waiter(ticket)))
+    }
+
+    fn names_of_waiter(&self, ticket: &Ticket) -> WaiterNames {
+        WaiterNames {
+            ticket: ticket.id,
+            user: Bytes::copy_from_slice(self.waiter_user_name(ticket)),
+            owner: ticket
+                .options()
+                .map_or_else(Bytes::new, |it| Bytes::copy_from_slice(&it.owner)),
+        }
+    }
+
     fn add_claims_to_view(
         &self,
         view: &mut LockView,
@@ -386,10 +436,7 @@ impl Machine {
         let delays = self.grants.holders(lock).take(HOLDERS_SHOWN_MAX);
         let delays = delays.filter(|(grant, _)| self.lock_delay_left(grant, now).is_some());
         let delays = delays.map(|(grant, hold)| self.hold_as_blocker(grant, hold, now));
-        let waiters = self.waiters_of_lock(lock);
-        let waiters = waiters.take(WAITERS_SHOWN_MAX + EXPIRED_SKIPPED_MAX);
-        let waiters = waiters.filter(|(ticket, _)| self.is_ticket_alive(ticket));
-        let waiters = waiters.take(WAITERS_SHOWN_MAX);
+        let waiters = self.shown_waiters(lock);
         let waiters = waiters.map(|(ticket, entry)| self.waiter_view(lock, ticket, entry, now));
         view.holders = collect_few(holders);
         view.delays = collect_few(delays);

@@ -503,7 +503,7 @@ pub(super) enum RejectReason {
 }
 
 /// The client as the log knows it. The request keys of different users never collide.
-fn user_scoped_client(user: &[u8], client: RetryIdentity) -> RetryIdentity {
+pub(super) fn user_scoped_client(user: &[u8], client: RetryIdentity) -> RetryIdentity {
     match client {
         RetryIdentity::Key(id) if !user.is_empty() => RetryIdentity::Key(id.of_user(user)),
         RetryIdentity::Key(_) | RetryIdentity::Session { .. } | RetryIdentity::None => client,

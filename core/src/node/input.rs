@@ -372,6 +372,18 @@ pub enum Query {
         /// The ticket of the claim.
         ticket: TicketId,
     },
+    /// The same without the estimate, the claims ahead and the taints, which cost far more.
+    BarePosition {
+        /// The ticket of the claim.
+        ticket: TicketId,
+    },
+    /// The users and owners of the waiters that `Inspect` shows.
+    WaiterNames {
+        /// The lock.
+        key: Key,
+    },
+    /// What has become of a request of the caller's user. The client API has checked a session's secret.
+    RequestState(RetryIdentity),
     /// The result that this command would have.
     Explain(Box<Command>),
     /// A list of sessions.
@@ -414,6 +426,9 @@ impl Query {
             | Self::OwnedGrant { .. }
             | Self::Holder { .. }
             | Self::Position { .. }
+            | Self::BarePosition { .. }
+            | Self::WaiterNames { .. }
+            | Self::RequestState(_)
             | Self::Explain(_) => false,
             Self::List(_)
             | Self::Search(_)

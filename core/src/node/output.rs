@@ -19,7 +19,8 @@ use crate::protocol::history_record::HistoryBatch;
 use crate::protocol::key::Key;
 use crate::query::{
     DetailedEventPage, DryRun, HistoryAccess, ItemView, LimitView, LockView, Page, PositionView,
-    QueueView, RowPage, SessionContents, SessionPage, TicketPage, Verdict,
+    QueueView, RequestState, RowPage, SessionContents, SessionPage, TicketPage, Verdict,
+    WaiterNames,
 };
 use crate::replica::durable_state::Record;
 pub use crate::replica::leader::transfer::TransferReason;
@@ -506,6 +507,15 @@ pub enum Reply {
         slot: Slot,
         /// The leader's agreed time when it was asked.
         stamp: ClusterTime,
+    },
+    /// The users and owners of a lock's waiters.
+    WaiterNames(Vec<WaiterNames>),
+    /// What has become of a request.
+    RequestState {
+        /// The state.
+        state: RequestState,
+        /// The slot at which this is true.
+        slot: Slot,
     },
     /// The dry run of a claim.
     DryRun {

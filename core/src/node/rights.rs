@@ -131,14 +131,14 @@ fn right_for_query(query: &Query) -> RequiredRight<'_> {
         Query::Config => RequiredRight::Everything(Verb::Read),
         Query::Snapshot => RequiredRight::Everything(Verb::Backup),
         Query::PausedZones => RequiredRight::Everything(Verb::Admin),
-        Query::Inspect { key } => right_for_locks(Verb::Read, [key]),
+        Query::Inspect { key } | Query::WaiterNames { key } => right_for_locks(Verb::Read, [key]),
         Query::Verify(verify) => right_for_locks(Verb::Read, [&verify.key]),
         Query::OwnedGrant { key, .. } => right_for_locks(Verb::Lock, [key]),
-        Query::Pool(_) => right_for_locks(Verb::Lock, []),
+        Query::Pool(_) | Query::RequestState(_) => right_for_locks(Verb::Lock, []),
         Query::Holder { .. } => right_for_locks(Verb::Read, []),
         Query::Events(query) => right_for_scope(&query.of),
         Query::History(query) => right_for_scope(&query.of),
-        Query::Position { ticket } => {
+        Query::Position { ticket } | Query::BarePosition { ticket } => {
             right_for_targets(Verb::Read, [], [ClaimRef::Ticket(*ticket)])
         }
         Query::List(_) | Query::Search(_) | Query::Sessions(_) | Query::Waiting(_) => {

@@ -4,7 +4,7 @@ use super::lock_view::{bare_lock_view, lock_text_bytes};
 use super::row_source::{PageRequest, RowSource, SortKey};
 use super::{
     Listing, LockSearch, LockView, Page, QueryProgress, QueryReader, matches_prefix_and_selector,
-    selector_term_count,
+    selector_term_count, selects_only_devices,
 };
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::Fence;
@@ -122,10 +122,10 @@ impl<'a> RowSource for LockRows<'a> {
         let after = visited.map(Vec::as_slice).or(after.map(Key::as_bytes));
         let after = after.filter(|after| *after >= prefix);
         let from = after.map_or(Included(prefix), Excluded);
-        let needs_data = listing.labels.as_ref().is_some_and(|it| !it.matches(&[]));
+        let only_devices = selects_only_devices(listing.labels.as_ref());
         let locks = reader
             .machine
-            .stored_locks_from(reader.zone, from, needs_data);
+            .stored_locks_from(reader.zone, from, only_devices);
         locks.take_while(move |lock| lock.key().starts_with(prefix))
     }
 
@@ -165,6 +165,7 @@ impl<'a> RowSource for LockRows<'a> {
         let is_selected = sight.contains(lock.key())
             && matches_prefix_and_selector(lock.key(), &listing.prefix, selector)
             && labels.is_none_or(|labels| labels.matches(lock.labels()))
+            && (labels.is_none() || !lock.labels().is_empty() || !selects_only_devices(labels))
             && tolerates.is_none_or(is_tolerated)
             && lock.has_claims_or_metadata()
             && self

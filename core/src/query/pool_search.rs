@@ -7,7 +7,7 @@
 use super::lock_view::bare_lock_view;
 use super::{
     LockView, MetadataView, Page, QueryProgress, QueryReader, Selector,
-    matches_prefix_and_selector, selector_term_count,
+    matches_prefix_and_selector, selector_term_count, selects_only_devices,
 };
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::{Fence, Version};
@@ -93,6 +93,7 @@ struct PoolReader<'a> {
     reader: QueryReader<'a>,
     search: &'a PoolSearch,
     lockable: &'a PermittedLocks<'a>,
+    only_devices: bool,
 }
 
 impl QueryReader<'_> {
@@ -108,6 +109,7 @@ impl QueryReader<'_> {
             reader: self,
             search,
             lockable,
+            only_devices: selects_only_devices(search.labels.as_ref()),
         };
         let scan = &mut progress.pool;
         if scan.stage == Stage::Head {
@@ -137,10 +139,11 @@ impl PoolReader<'_> {
             scan.sample_count += 1;
             budget.charge_record();
             let random = hash64_seeded(self.search.seed, &scan.sample_count.to_le_bytes());
-            let sample = self
-                .reader
-                .machine
-                .sample_stored_lock(self.reader.zone, random);
+            let QueryReader { machine, zone, .. } = self.reader;
+            let sample = match self.only_devices {
+                true => machine.sample_device(zone, random),
+                false => machine.sample_stored_lock(zone, random),
+            };
             // After a long run of taken locks, most searches would find the same free ones.
             if let Some(lock) =
                 sample.filter(|it| it.is_idle() && self.rank(it, budget) == Some(Rank::Free))
@@ -161,15 +164,10 @@ impl PoolReader<'_> {
     ) -> Poll<()> {
         let prefix: &[u8] = &self.search.prefix;
         let from = scan.visited.as_deref().map_or(Included(prefix), Excluded);
-        let needs_data = self
-            .search
-            .labels
-            .as_ref()
-            .is_some_and(|it| !it.matches(&[]));
         for lock in self
             .reader
             .machine
-            .stored_locks_from(self.reader.zone, from, needs_data)
+            .stored_locks_from(self.reader.zone, from, self.only_devices)
         {
             let has_wrapped =
                 scan.stage == Stage::BeforeStart && Some(lock.key()) > scan.start.as_deref();

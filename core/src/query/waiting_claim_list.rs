@@ -8,9 +8,13 @@ use super::{
 use crate::base::ids::TicketId;
 use crate::base::limits::PAGE_MAX;
 use crate::machine::ReadBudget;
+use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::task::Poll;
+
+/// Reading a queue entry takes as long as copying so much text.
+const ENTRY_BYTES: usize = 8;
 
 /// Selects the waiting claims of a list.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
@@ -117,8 +121,17 @@ impl<'a> RowSource for TicketRows<'a> {
         let by = view.by.iter();
         let by =
             by.map(|it| it.key.as_bytes().len() + it.holder.len() + it.user.len() + it.owner.len());
-        let tainted = view.tainted_locks.iter().map(|key| key.as_bytes().len());
-        waiting_text_bytes(&view.claim) + by.chain(tainted).sum::<usize>()
+        let locks = view
+            .tainted_locks
+            .iter()
+            .chain(&view.kept_locks)
+            .map(|key| key.as_bytes().len());
+        let labels = view.labels.as_ref().map_or(0, String::len);
+        waiting_text_bytes(&view.claim)
+            + by.chain(locks).sum::<usize>()
+            + view.owner.len()
+            + labels
+            + view.entries_read * ENTRY_BYTES
     }
 }
 

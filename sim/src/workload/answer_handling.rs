@@ -93,6 +93,8 @@ impl Client {
             | Reply::Servers { .. }
             | Reply::Snapshot { .. }
             | Reply::Extract(_)
+            | Reply::WaiterNames(_)
+            | Reply::RequestState { .. }
             | Reply::Me { .. } => {
                 self.finish_operation(attempt.op, scene);
             }
@@ -241,6 +243,9 @@ impl Client {
         let Some(op) = self.finish_operation(id, scene) else {
             return;
         };
+        if matches!(op.kind, OpKind::Booking) {
+            return;
+        }
         self.record_answer_as_calls(&op, answer, scene);
         if let OpKind::Convert(change) = &op.kind {
             self.on_converted(change, (answer, token), op.first_sent, scene);

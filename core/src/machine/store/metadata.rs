@@ -77,6 +77,15 @@ impl Metadata {
             .take_while(move |it| it.zone == zone)
     }
 
+    /// The one of those that a random number selects.
+    pub(crate) fn sample_device(&self, zone: ZoneId, random: u64) -> Option<&LockMetadata> {
+        let first = self.seek_device(zone, Bound::Unbounded);
+        let end = self.devices.seek(|at| self.table.at(at).zone <= zone);
+        let count = self.devices.rank(end) - self.devices.rank(first);
+        let index = usize::try_from(random >> 32).ok()?.checked_rem(count)?;
+        Some(self.table.at(self.devices.iter_from(first).nth(index)?))
+    }
+
     fn seek_device(&self, zone: ZoneId, from: Bound<&[u8]>) -> IndexPosition {
         self.devices.seek(|at| {
             let record = self.table.at(at);

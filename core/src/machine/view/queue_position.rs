@@ -69,6 +69,17 @@ impl Machine {
         })
     }
 
+    /// A view that tells nothing but the position.
+    pub(crate) fn bare_position_view(&self, zone: ZoneId, id: TicketId) -> Option<PositionView> {
+        Some(PositionView {
+            ticket: id,
+            position: self.queue_position_by_id(zone, id)?,
+            ahead: Vec::new(),
+            eta_ms: None,
+            taints: Tags::NONE,
+        })
+    }
+
     /// Returns only the position.
     pub(crate) fn queue_position_by_id(&self, zone: ZoneId, id: TicketId) -> Option<u64> {
         let ticket = self.tickets.get(zone, &id)?;

@@ -8,12 +8,14 @@ use crate::base::collections::record_table::Ref;
 use crate::base::ids::{SessionId, TicketId, ZoneId};
 use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX};
 use crate::base::time::ClusterTime;
+use crate::config::Access;
 use crate::machine::Machine;
-use crate::machine::lock::grant::ClaimedLock;
-use crate::machine::store::records::{QueueEntry, Ticket};
+use crate::machine::lock::grant::{ClaimedLock, millis_rounded_down};
+use crate::machine::store::records::{Lock, QueueEntry, Ticket};
 use crate::protocol::answer::LimitFull;
 use crate::protocol::history_record::Claim;
 use crate::protocol::key::{Key, LIMIT_NAME, is_limit_counter, reserved_pair_text};
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use bytes::Bytes;
 
@@ -35,6 +37,37 @@ pub struct BlockedView {
     pub count: Option<usize>,
     /// The candidates that taints keep from a claim for any.
     pub tainted_locks: Vec<Key>,
+    /// The owner that the claim named. Empty if there is none.
+    pub owner: Bytes,
+    /// Whether it is a booking, which waits without a client.
+    pub is_detached: bool,
+    /// The labels of its pool, as a selector.
+    pub labels: Option<String>,
+    /// How long its grant would last without a renewal.
+    pub lifetime_ms: Option<u64>,
+    /// The time until its wait ends.
+    pub wait_remaining_ms: u64,
+    /// The time until a booking begins, if the holders and the bookings before it keep their full time.
+    pub earliest_start_ms: Option<u64>,
+    /// Why all others go first, apart from taints.
+    pub set_aside: Option<SetAsideReason>,
+    /// The free devices that it keeps idle until it has enough.
+    pub kept_locks: Vec<Key>,
+    /// The name of an earlier claim that keeps one of its locks idle in that way.
+    pub kept_for: Option<Bytes>,
+    /// The queue entries that were read for `earliest_start_ms`.
+    pub(crate) entries_read: usize,
+}
+
+/// Why a claim lets all others go first.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub enum SetAsideReason {
+    /// It cannot reach its count before a long lease ends.
+    LongLease,
+    /// Too few devices have its labels.
+    TooFewDevices,
+    /// It is a booking in a frozen zone.
+    FrozenZone,
 }
 
 /// A claim that keeps another one from a lock, because it holds the lock or will get it first.
@@ -63,17 +96,64 @@ impl Machine {
         now: ClusterTime,
     ) -> Option<BlockedView> {
         let ticket = self.tickets.get(zone, &id)?;
+        let names = self.names_of_waiter(ticket);
+        let wait_end = ticket
+            .presence
+            .as_ref()
+            .map_or(ticket.deadline, |it| it.until);
+        let kept = self
+            .claimed_locks(ticket)
+            .filter_map(|it| Some((it.lock, self.keeper_of(it.lock)?)));
+        let (own, others): (Vec<_>, Vec<_>) = kept.partition(|(_, keeper)| keeper.id == id);
         Some(BlockedView {
             claim: self.waiting_view(zone, id, now)?,
             session: self.ticket_session_id(ticket),
             by: self.ticket_blockers(ticket),
             limit: self.blocking_limit(ticket),
-            user: Bytes::copy_from_slice(self.waiter_user_name(ticket)),
+            user: names.user,
             count: ticket
                 .began_as_any_of_claim()
                 .then(|| ticket.wanted_count()),
             tainted_locks: self.tainted_candidates(ticket),
+            owner: names.owner,
+            is_detached: ticket.is_detached(),
+            labels: ticket.pool_class().map(|it| it.pool.to_string()),
+            lifetime_ms: ticket.lifetime_ms(),
+            wait_remaining_ms: millis_rounded_down(wait_end.since(now)),
+            earliest_start_ms: self.booking_start_ms(ticket, now),
+            set_aside: self.set_aside_reason(ticket),
+            kept_locks: own
+                .iter()
+                .map(|(at, _)| Key::copied(&self.locks.at(*at).key))
+                .collect(),
+            kept_for: others
+                .first()
+                .map(|(_, keeper)| Bytes::copy_from_slice(self.waiter_name(keeper))),
+            entries_read: self.booking_start_cost(ticket).unwrap_or(0),
         })
+    }
+
+    /// The claim for a pool that keeps a free device until it has enough.
+    fn keeper_of(&self, at: Ref<Lock>) -> Option<&Ticket> {
+        let lock = Some(self.locks.at(at)).filter(|it| it.holders.is_none())?;
+        let (first, _) = self.waiters_of_lock(lock).next()?;
+        (!first.offered && self.pool_claim_as_blocker(at).is_some()).then_some(first)
+    }
+
+    fn set_aside_reason(&self, ticket: &Ticket) -> Option<SetAsideReason> {
+        let mut usable = self
+            .requested_lock_keys(ticket)
+            .filter(|key| !self.is_lock_excluded(ticket, key));
+        if !ticket.is_blocked_by_taint() {
+            None
+        } else if ticket.is_detached() && self.shared.access(ticket.zone) == Access::Frozen {
+            Some(SetAsideReason::FrozenZone)
+        } else if ticket.pool_class()?.count > 1 && usable.nth(ticket.wanted_count() - 1).is_some()
+        {
+            Some(SetAsideReason::LongLease)
+        } else {
+            (!self.waits_for_taint(ticket)).then_some(SetAsideReason::TooFewDevices)
+        }
     }
 
     fn blocking_limit(&self, ticket: &Ticket) -> Option<LimitFull> {
@@ -94,7 +174,13 @@ impl Machine {
         if ticket.offered {
             return Vec::new();
         }
-        let entries = self.queues.entries_of(ticket);
+        let reason = self.set_aside_reason(ticket);
+        let entries = self.queues.entries_of(ticket).filter(|(_, entry)| {
+            reason.is_none_or(|reason| {
+                let lock = self.locks.at(self.queues.at(entry.queue).lock);
+                reason == SetAsideReason::LongLease && self.has_long_lease(ticket, &lock.key)
+            })
+        });
         let by = entries.flat_map(|(at, entry)| self.queue_entry_blockers(ticket, at, entry));
         by.take(BLOCKERS_SHOWN_MAX).collect()
     }

@@ -7,13 +7,14 @@ use crate::base::time::ClusterTime;
 use crate::config::{Identity, PermittedLocks, Verb};
 use crate::machine::ReadBudget;
 use crate::node::Node;
+use crate::node::admission::user_scoped_client;
 use crate::node::input::{Proof, Query, Verify};
 use crate::node::output::{Failure, Reply};
 use crate::node::rights::{redact_lock_view, redact_refusal};
 use crate::protocol::answer::Refusal;
-use crate::protocol::command::{Command, Operation};
+use crate::protocol::command::{Command, Operation, RetryIdentity};
 use crate::protocol::key::Key;
-use crate::query::{self, DryRun, Page, QueryProgress, QueryReader, SessionContents};
+use crate::query::{self, DryRun, Page, QueryProgress, QueryReader, RequestState, SessionContents};
 use alloc::boxed::Box;
 use core::task::{Poll, ready};
 
@@ -93,6 +94,24 @@ impl Node {
                 let place = self.machine.position_view(zone, *ticket, stamp);
                 let place = place.filter(|_| !self.is_ticket_hidden(identity, zone, *ticket));
                 Reply::Position { place, slot, stamp }
+            }
+            Query::BarePosition { ticket } => {
+                budget.charge(
+                    self.machine
+                        .lock_keys_of_ticket(zone, *ticket)
+                        .map_or(0, Iterator::count),
+                );
+                let place = self.machine.bare_position_view(zone, *ticket);
+                let place = place.filter(|_| !self.is_ticket_hidden(identity, zone, *ticket));
+                Reply::Position { place, slot, stamp }
+            }
+            Query::WaiterNames { key } => {
+                let names = self.machine.waiter_names(zone, key);
+                names.iter().for_each(|_| budget.charge_record());
+                Reply::WaiterNames(names)
+            }
+            Query::RequestState(client) => {
+                self.request_state_reply(identity, zone, *client, budget)
             }
             Query::Explain(command) => {
                 ready!(self.dry_run_reply(command, reader, progress, budget))
@@ -190,6 +209,40 @@ impl Node {
         let grant = self.machine.owned_grant(zone, user.as_bytes(), owner, key);
         Reply::OwnedGrant {
             proof: grant.map(|grant| Proof::of(&grant, self.tokens.grant_token(&grant))),
+            slot: self.machine.applied(),
+        }
+    }
+
+    fn request_state_reply(
+        &self,
+        identity: &Identity,
+        zone: ZoneId,
+        client: RetryIdentity,
+        budget: &mut ReadBudget,
+    ) -> Reply {
+        let client = match self.authenticate(identity.principal) {
+            Ok(user) => user_scoped_client(identity.effective_name(user.name()).as_bytes(), client),
+            Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
+        };
+        let mut state = self.machine.request_state(zone, client);
+        match &mut state {
+            RequestState::Unknown => {}
+            RequestState::Live(keys) => {
+                let lockable = self
+                    .permitted_locks(identity, zone, Verb::Lock)
+                    .unwrap_or_default();
+                keys.retain(|key| {
+                    budget.charge_record();
+                    budget.charge_byte_scans(key.as_bytes(), lockable.pattern_count());
+                    lockable.contains(key.as_bytes())
+                });
+            }
+            RequestState::Ended(refusal) => {
+                redact_refusal(refusal, &self.visible_locks(identity, zone))
+            }
+        }
+        Reply::RequestState {
+            state,
             slot: self.machine.applied(),
         }
     }

@@ -148,7 +148,7 @@ fn remove_taint(key: Key) -> ClientRequest {
 }
 
 /// All queries.
-fn queries(lock: &str) -> [Query; 16] {
+fn queries(lock: &str) -> [Query; 19] {
     let key = || path(lock);
     let (fence, session, ticket) = (Fence::new(7), SessionId::new(7), TicketId::new(7));
     [
@@ -171,6 +171,9 @@ fn queries(lock: &str) -> [Query; 16] {
             live: None,
         })),
         Query::Position { ticket },
+        Query::BarePosition { ticket },
+        Query::WaiterNames { key: key() },
+        Query::RequestState(RetryIdentity::None),
         Query::Sessions(SessionQuery::default()),
         Query::SessionContents {
             session,
@@ -379,10 +382,12 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
             Query::Snapshot => (&[Verb::Backup, Verb::Admin], false),
             Query::SessionContents { .. } => (ANY, false),
             Query::OwnedGrant { .. } => (LOCK, true),
-            Query::Pool(_) => (LOCK, false),
-            Query::Inspect { .. } | Query::Verify(_) | Query::Events(_) | Query::History(_) => {
-                (READ, true)
-            }
+            Query::Pool(_) | Query::RequestState(_) => (LOCK, false),
+            Query::Inspect { .. }
+            | Query::WaiterNames { .. }
+            | Query::Verify(_)
+            | Query::Events(_)
+            | Query::History(_) => (READ, true),
             Query::List(_)
             | Query::Search(_)
             | Query::Holder { .. }
@@ -390,6 +395,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
             | Query::Items(_)
             | Query::Queues(_)
             | Query::Position { .. }
+            | Query::BarePosition { .. }
             | Query::Sessions(_)
             | Query::Waiting(_) => (READ, false),
         },
@@ -415,7 +421,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        72,
+        78,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {

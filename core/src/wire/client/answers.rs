@@ -248,6 +248,8 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
         Reply::Config { .. }
         | Reply::Snapshot { .. }
         | Reply::Extract(_)
+        | Reply::WaiterNames(_)
+        | Reply::RequestState { .. }
         | Reply::Sessions { .. }
         | Reply::Waiting { .. }
         | Reply::History(_) => n::CONFIGURE,
@@ -319,6 +321,8 @@ fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
         | Reply::Config { .. }
         | Reply::Snapshot { .. }
         | Reply::Extract(_)
+        | Reply::WaiterNames(_)
+        | Reply::RequestState { .. }
         | Reply::Sessions { .. }
         | Reply::Waiting { .. }
         | Reply::History(_)

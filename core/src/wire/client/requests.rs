@@ -116,7 +116,7 @@ messages! {
             search.put_fields(out);
             n::LIST
         }
-        // Only HTTP asks the first six, and `EXPLAIN` is encoded as a request.
+        // Only HTTP asks these, except that `EXPLAIN` is encoded as a request.
         Query::Config
         | Query::Snapshot
         | Query::PausedZones
@@ -124,6 +124,9 @@ messages! {
         | Query::Waiting(_)
         | Query::History(_)
         | Query::Search(_)
+        | Query::BarePosition { .. }
+        | Query::WaiterNames { .. }
+        | Query::RequestState(_)
         | Query::Explain(_) => n::CONFIGURE,
     }
     get {

@@ -286,6 +286,8 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
         Reply::Config { .. }
         | Reply::Snapshot { .. }
         | Reply::Extract(_)
+        | Reply::WaiterNames(_)
+        | Reply::RequestState { .. }
         | Reply::Sessions { .. }
         | Reply::Waiting { .. } => {
             panic!("only HTTP asks for it")

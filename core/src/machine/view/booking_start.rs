@@ -1,0 +1,87 @@
+//! When a waiting booking begins, if the holders and the bookings before it keep their full time.
+
+use crate::base::limits::{BLOCKERS_SOUGHT_MAX, CLAIM_KEYS_MAX};
+use crate::base::time::ClusterTime;
+use crate::machine::Machine;
+use crate::machine::lock::grant::millis_rounded_down;
+use crate::machine::store::holders_by_mode::PackedMode;
+use crate::machine::store::records::{Lock, Ticket};
+use crate::protocol::command::Lifetime;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+/// Behind more entries in all of its queues, the start of a booking is unknown.
+const ENTRIES_READ_MAX: usize = 2048;
+const NEVER: u64 = u64::MAX;
+
+impl Ticket {
+    /// How long its grant would last without a renewal.
+    pub(super) fn lifetime_ms(&self) -> Option<u64> {
+        match self.options()?.lifetime {
+            Lifetime::Lease { ttl_ms: ms } | Lifetime::Fixed { ms } => Some(ms),
+            Lifetime::Static | Lifetime::Session => None,
+        }
+    }
+}
+
+impl Machine {
+    /// The queue entries that [`Self::booking_start_ms`] reads. `None` if it cannot tell the start. A claim
+    /// with the most candidates may get a device that is none of them.
+    pub(super) fn booking_start_cost(&self, ticket: &Ticket) -> Option<usize> {
+        if !ticket.is_detached()
+            || ticket.is_set_aside()
+            || self.candidate_lock_keys(ticket).count() >= CLAIM_KEYS_MAX
+        {
+            return None;
+        }
+        let count: u64 = self
+            .queues
+            .entries_of(ticket)
+            .map(|(at, _)| 1 + u64::from(self.queues.rank(at)))
+            .sum();
+        usize::try_from(count)
+            .ok()
+            .filter(|it| *it <= ENTRIES_READ_MAX)
+    }
+
+    /// Gives each booking in turn those of this one's locks that are free first.
+    pub(super) fn booking_start_ms(&self, ticket: &Ticket, now: ClusterTime) -> Option<u64> {
+        self.booking_start_cost(ticket)?;
+        let mut free_in = Vec::new();
+        let mut bookings = BTreeMap::new();
+        for (index, claimed) in self.claimed_locks(ticket).enumerate() {
+            let lock = self.locks.at(claimed.lock);
+            free_in.push(self.ms_until_free(lock, now));
+            let waiters = self
+                .waiters_of_lock(lock)
+                .take_while(|(it, _)| it.queue_key() <= ticket.queue_key());
+            for (booking, entry) in waiters.filter(|(it, _)| it.is_detached()) {
+                if entry.packed_mode != PackedMode::EXCLUSIVE {
+                    return None;
+                }
+                let (_, locks) = bookings
+                    .entry(booking.queue_key())
+                    .or_insert((booking, Vec::new()));
+                locks.push(index);
+            }
+        }
+        let mut start = NEVER;
+        for (booking, mut locks) in bookings.into_values() {
+            locks.sort_by_key(|it| free_in.get(*it));
+            locks.truncate(booking.wanted_count());
+            start = *free_in.get(*locks.last()?)?;
+            for index in locks {
+                *free_in.get_mut(index)? = start.saturating_add(booking.lifetime_ms()?);
+            }
+        }
+        (start < NEVER).then_some(start)
+    }
+
+    fn ms_until_free(&self, lock: &Lock, now: ClusterTime) -> u64 {
+        let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
+        let ends = holders.map(|(grant, _)| self.grant_end_time(grant));
+        ends.map(|end| end.map_or(NEVER, |it| millis_rounded_down(it.since(now))))
+            .max()
+            .unwrap_or(0)
+    }
+}
