@@ -54,6 +54,7 @@ pub(crate) mod forwarding;
 mod grant_proof;
 mod if_match;
 pub(crate) mod item_list_key;
+pub(crate) mod late_copies;
 pub(crate) mod retry_identity;
 mod session_proof;
 mod zone_lookup;

@@ -140,15 +140,23 @@ async fn submit_claim(
 pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) -> HandlerResult {
     let proof = match fields.owner.take() {
         None => context.grant_proof(fields.token, fields.signature, fields.session)?,
-        Some(owner) => match Box::pin(context.find_owned_grant(owner, fields.token)).await? {
-            OwnedGrant::Held(proof) => proof,
-            OwnedGrant::NotHeld(slot) => {
-                let client = context
-                    .retry_identity(fields.session, fields.seq, fields.done_through)
-                    .await?;
-                return Box::pin(owner::nothing_to_release(&context, client, slot)).await;
+        Some(owner) => {
+            let action = format!("release {owner}");
+            let found = Box::pin(context.find_owned_grant(owner, fields.token)).await?;
+            let client = context
+                .retry_identity(fields.session, fields.seq, fields.done_through)
+                .await?;
+            let marker = context.request_marker(client, &action);
+            match found {
+                OwnedGrant::Held(proof) => match Box::pin(context.find_done_copy(marker)).await? {
+                    None => proof,
+                    Some(slot) => return Ok(owner::ignore_late_release(&context, slot)),
+                },
+                OwnedGrant::NotHeld(slot) => {
+                    return Box::pin(owner::nothing_to_release(&context, marker, slot)).await;
+                }
             }
-        },
+        }
     };
     let all = fields.all_entries.unwrap_or_default();
     let mut warnings = Vec::new();

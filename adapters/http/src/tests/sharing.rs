@@ -152,7 +152,11 @@ fn a_late_copy_of_a_release_that_found_nothing_leaves_the_next_booking() {
                 assert_eq!(clear().await.json()["already"], true);
             }
             assert_eq!(send(Method::POST, booking).await.status, 200);
-            assert_eq!(clear().await.str("code"), "request-id-reused");
+            let late = clear().await;
+            match number {
+                "" => assert!(late.status == 200 && late.text.contains("nothing was released")),
+                _ => assert_eq!(late.str("code"), "request-id-reused"),
+            }
             assert_eq!(send(Method::DELETE, booking).await.json()["already"], false);
         }
     });
@@ -211,6 +215,27 @@ fn an_edit_reads_each_form_of_names_and_refuses_what_would_do_nothing() {
                 400,
                 "{wrong}"
             );
+        }
+    });
+}
+
+#[test]
+fn the_key_of_a_release_that_found_nothing_stays_free_for_other_requests() {
+    test(async {
+        let world = World::real().await;
+        world.post_ok("/v1/locks/b?owner=ann").await;
+        for (key, method, next) in [
+            ("idempotency-key: 1", Method::DELETE, "b"),
+            ("idempotency-key: 2", Method::POST, "a"),
+        ] {
+            let cleared = world
+                .request(Method::DELETE, "/v1/locks/a?owner=ann", &[key], "")
+                .await;
+            assert_eq!(cleared.json()["already"], true);
+            let got = world
+                .request(method, &format!("/v1/locks/{next}?owner=ann"), &[key], "")
+                .await;
+            assert!(got.json()["fence"].as_u64() > Some(0), "{}", got.text);
         }
     });
 }

@@ -3,17 +3,18 @@
 //! A linearizable read finds the grant with its proof. The request then goes on like one with that
 //! token, so the log has no commands for owners.
 
+use crate::context::late_copies::RequestMarker;
 use crate::context::{Context, reply_to_problem};
 use crate::handlers::lock_bodies::ReleasedBody;
 use crate::response::dry_run::dry_run_response;
 use crate::response::json_document::{json_ok_at_slot, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
-use tenure_core::base::ids::{Fence, Slot, TicketId};
+use crate::transport::body::Response;
+use tenure_core::base::ids::{Fence, Slot};
 use tenure_core::base::token::TokenText;
 use tenure_core::node::input::{ClientRequest, Proof, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
-use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::query::{DryRun, HolderView};
 
 /// What a request with an `owner` has found.
@@ -58,13 +59,13 @@ pub(super) fn nothing_to_renew(context: &Context, slot: Slot) -> HandlerResult {
 /// release at each start. But the name may be misspelled, so it warns.
 pub(super) async fn nothing_to_release(
     context: &Context,
-    client: RetryIdentity,
+    marker: RequestMarker,
     slot: Slot,
 ) -> HandlerResult {
     if context.is_dry_run() {
         return Ok(dry_run_response(DryRun::Do { ends: Vec::new() }, &[], slot));
     }
-    refuse_late_copies(context, client).await?;
+    context.mark_as_done(marker).await?;
     let key = context.lock_key();
     let inspect = ClientRequest::Stale(Query::Inspect { key: key.clone() });
     let holder = match context.query_node(inspect).await? {
@@ -80,16 +81,14 @@ pub(super) async fn nothing_to_release(
     Ok(json_ok_at_slot(slot, &body.with_warnings(warnings)))
 }
 
-/// Stores an answer under the request's key or number. A late copy is then refused as a reuse, and
-/// does not end the owner's next grant. No claim has ticket 0, so nothing else changes, at any level.
-async fn refuse_late_copies(context: &Context, client: RetryIdentity) -> Result<(), Problem> {
-    if client != RetryIdentity::None {
-        let ticket = TicketId::new(0);
-        context
-            .submit_change(client, ClientRequest::Cancel { ticket })
-            .await?;
+/// The answer to a copy of that release, which must not end the owner's next grant.
+pub(super) fn ignore_late_release(context: &Context, slot: Slot) -> Response {
+    if context.is_dry_run() {
+        return dry_run_response(DryRun::Do { ends: Vec::new() }, &[], slot);
     }
-    Ok(())
+    let warning = "nothing was released: this `Idempotency-Key` was used before the present grant; send a new one";
+    let body = ReleasedBody::of(&context.lock_key(), Fence::default(), true, 0);
+    json_ok_at_slot(slot, &body.with_warnings(vec![warning.to_owned()]))
 }
 
 const NO_HOLDER_WARNING: &str = "nothing was released: no client holds a lock with this name";
