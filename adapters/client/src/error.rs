@@ -37,7 +37,8 @@ impl Error {
         Blocker::first_return_ms(&rejection.by).map(Duration::from_millis)
     }
 
-    /// The refusal of the service, if this is one.
+    /// The refusal of the service, if this is one. A blocker with the fence 0 is a waiting claim, such
+    /// as the one for which a free lock of a pool is kept.
     pub const fn rejection(&self) -> Option<&Rejection> {
         match self {
             Self::Failed(Failed::Rejected(rejection)) => Some(rejection),

@@ -24,6 +24,7 @@
 //! `tenure_core::client::Client`, which makes all decisions: retries at other servers, renewals,
 //! and until when a lock counts as held.
 
+mod booking;
 mod client_handle;
 mod connection_task;
 mod election;
@@ -33,6 +34,7 @@ mod handover;
 mod limits;
 mod lock_request;
 mod options;
+mod pick;
 mod pools;
 mod queries;
 mod released_types;
@@ -43,12 +45,14 @@ mod take_item;
 mod watch;
 mod work_queue;
 
+pub use booking::{Booking, CancelledBooking};
 pub use client_handle::{Client, Forced, Killed};
 pub use election::{Election, Leader, Leadership, Observing};
 pub use error::Error;
 pub use guard::{Guard, NotTransferred};
 pub use lock_request::LockRequest;
 pub use options::{Options, SessionOptions, api_key_in};
+pub use pick::Pick;
 pub use pools::EditedTags;
 pub use queries::{Seen, Servers};
 pub use released_types::{Acquire, ClientRequest, Explained, Grant, LockSet, WaitingView};

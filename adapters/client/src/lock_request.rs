@@ -1,19 +1,22 @@
 //! The request for a lock.
 
+use crate::booking::Booking;
 use crate::client_handle::Client;
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::handover::owner_name;
+use crate::pick::Pick;
 use crate::queries::Seen;
 use crate::released_types::Explained;
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::base::limits::{TTL_MS_DEFAULT, TTL_MS_MAX};
+use tenure_core::base::limits::{SHORT_WAIT_MS_MAX, TTL_MS_DEFAULT, TTL_MS_MAX, WAIT_MS_MAX};
 use tenure_core::client::{ClientCall, Failed, VERDICT_TIMEOUT};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::{Key, KeyError, KeyKind};
 use tenure_core::protocol::lock_set::{LockSet, Part};
+use tenure_core::protocol::pool::Pool;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{ItemView, Selector};
 use tenure_core::wire::codes;
@@ -47,6 +50,11 @@ pub struct LockRequest {
     /// The labels of a pool, whose locks replace `key`.
     pool: Option<Selector>,
     count: u8,
+    pick: Pick,
+    /// After the search: the pool from which the servers may add locks.
+    sent_pool: Option<Box<Pool>>,
+    /// After the search: the lock that a claim for any tries first.
+    first_index: Option<u8>,
 }
 
 impl LockRequest {
@@ -75,6 +83,9 @@ impl LockRequest {
             at_least_ms: None,
             pool: None,
             count: 1,
+            pick: Pick::First,
+            sent_pool: None,
+            first_index: None,
         }
     }
 
@@ -90,30 +101,50 @@ impl LockRequest {
         self
     }
 
-    /// Names the locks of the pool, if the request is for one. The search counts towards the timeout.
-    async fn resolve_pool(&mut self) -> Result<(), Error> {
-        let Some(labels) = self.pool.clone() else {
+    /// Which lock of a [pool](Client::lock_from_pool) or of the [alternatives](Self::or) to take if
+    /// several are free. The default is the first.
+    pub const fn pick(mut self, pick: Pick) -> Self {
+        self.pick = pick;
+        self
+    }
+
+    /// Prepares a claim for any of several locks. The search counts towards the timeout.
+    async fn resolve_candidates(&mut self) -> Result<(), Error> {
+        if !self.is_for_any() {
             return Ok(());
-        };
+        }
         let began = clock::now();
-        let search = Box::pin(self.client.find_pool_locks(
-            labels,
-            self.tolerates.clone(),
-            self.count,
-        ));
-        let found = match self.timeout {
-            Some(timeout) => clock::timeout(timeout, search).await,
-            None => Some(search.await),
-        };
-        let mut keys = found
-            .ok_or(Failed::TimedOut { sent: false })??
-            .into_iter()
-            .map(Ok);
-        self.key = keys.next().ok_or(Error::Confused)?;
-        self.alternatives.extend(keys);
+        let found = within(self.timeout, Box::pin(self.find_candidates())).await;
+        found.ok_or(Failed::TimedOut { sent: false })??;
         self.timeout = self
             .timeout
             .map(|it| it.saturating_sub(clock::now().since(began)));
+        Ok(())
+    }
+
+    async fn find_candidates(&mut self) -> Result<(), Error> {
+        let mut tainted = Vec::new();
+        if let Some(labels) = self.pool.clone() {
+            // A server would skip the alternatives that are not in the pool.
+            if self.alternatives.is_empty() {
+                self.sent_pool = Pool::with_labels(labels.clone()).map(Box::new);
+            }
+            let tolerates = self.tolerates.clone();
+            let found = self
+                .client
+                .find_pool_locks(labels, tolerates, self.count, self.pick)
+                .await?;
+            let mut keys = found.keys.into_iter().map(Ok);
+            self.key = keys.next().ok_or(Error::Confused)?;
+            self.alternatives.extend(keys);
+            tainted = found.tainted;
+        }
+        let locks = self.lock_set()?;
+        self.first_index = Some(
+            self.pick
+                .first_index(&self.client, &locks, &tainted)
+                .await?,
+        );
         Ok(())
     }
 
@@ -195,7 +226,7 @@ impl LockRequest {
     }
 
     /// Names an alternative, by its path: the claim gets whichever lock is free first, and
-    /// [`Guard::grant`] tells which. If several are free, it gets the first in the order of keys. A
+    /// [`Guard::grant`] tells which. If several are free, [`Self::pick`] decides. A
     /// claim names at most 64 locks in total.
     pub fn or(mut self, path: &str) -> Self {
         self.alternatives.push(Key::from_path(path));
@@ -222,7 +253,8 @@ impl LockRequest {
         self
     }
 
-    /// How long to wait for the lock. The default is not to wait.
+    /// How long to wait for the lock, at most 30 days. The default is not to wait. While a server is older
+    /// than version 0.5, exactly 30 days stand for 24 hours, and other waits above 24 hours are refused.
     pub const fn wait(mut self, wait: Duration) -> Self {
         self.wait = wait;
         self
@@ -343,7 +375,7 @@ impl LockRequest {
 
     /// Makes the claim. A claim for an item of a work queue also gets that item.
     pub(crate) async fn send_claim(mut self) -> Result<(Guard, Option<Box<ItemView>>), Error> {
-        self.resolve_pool().await?;
+        self.resolve_candidates().await?;
         let client = self.client.clone();
         let renew = self.renew;
         let at_least_ms = self.at_least_ms;
@@ -362,6 +394,28 @@ impl LockRequest {
         Ok((guard.with_min_hold_time(at_least_ms), item))
     }
 
+    /// Takes one lock, or locks of a pool, for an [owner](Self::owner). If they are not free, the claim
+    /// waits without this client, for 30 days unless [`Self::wait`] sets a time. Its [ttl](Self::ttl)
+    /// starts at the grant, and the client does not renew it.
+    ///
+    /// # Errors
+    ///
+    /// The owner holds the lock or waits for it already (`codes::OWNED`), a server is older than
+    /// version 0.5, or no server answered. In the last case, or if the future is dropped, the booking
+    /// may exist: repeat or [cancel](Client::cancel_booking) it.
+    pub async fn book_when_free(mut self) -> Result<Booking, Error> {
+        self.resolve_candidates().await?;
+        let client = self.client.clone();
+        let timeout = self.timeout;
+        let value = self.value.clone();
+        let claim = Acquire {
+            value,
+            ..self.into_acquire_request()?
+        };
+        let booked = within(timeout, Box::pin(client.send_booking(claim))).await;
+        booked.ok_or(Failed::TimedOut { sent: true })?
+    }
+
     /// Tells what this request would result in if a client without a session made it: whether it
     /// would get the lock, wait or be refused, and why. The answer is linearizable and adds no log
     /// entry.
@@ -370,7 +424,10 @@ impl LockRequest {
     ///
     /// No server answered.
     pub async fn explain(mut self) -> Result<Seen<Explained>, Error> {
-        self.resolve_pool().await?;
+        self.resolve_candidates().await?;
+        if millis(self.wait) == WAIT_MS_MAX {
+            self.wait = Duration::from_millis(SHORT_WAIT_MS_MAX); // the same result, from older servers too
+        }
         let client = self.client.clone();
         client
             .dry_run(ClientRequest::Acquire(self.into_acquire_request()?))
@@ -381,7 +438,8 @@ impl LockRequest {
         let life = self.effective_lifetime()?;
         let parts = self.lock_set()?;
         Ok(Acquire {
-            any: self.is_for_any().then_some(0),
+            any: self.first_index,
+            pool: self.sent_pool,
             owner: self.owner,
             count: (self.count != 1).then_some(self.count),
             wait_ms: millis(self.wait),
@@ -445,5 +503,13 @@ impl LockRequest {
     /// Another client has the lock ([`Error::is_held`]), or no server answered.
     pub async fn try_acquire(self) -> Result<Guard, Error> {
         self.wait(Duration::ZERO).acquire().await
+    }
+}
+
+/// `None` if there is a timeout, and it has passed.
+async fn within<T>(timeout: Option<Duration>, work: impl Future<Output = T>) -> Option<T> {
+    match timeout {
+        Some(timeout) => clock::timeout(timeout, work).await,
+        None => Some(work.await),
     }
 }

@@ -3,6 +3,7 @@
 use crate::client_handle::Client;
 use crate::error::Error;
 use crate::lock_request::LockRequest;
+use crate::pick::Pick;
 use crate::queries::{Seen, seen};
 use tenure_core::base::ids::Version;
 use tenure_core::base::limits::CLAIM_KEYS_MAX;
@@ -13,7 +14,7 @@ use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::fitting_keys;
 use tenure_core::protocol::tag_edit::TagEdit;
 use tenure_core::protocol::tags::Tags;
-use tenure_core::query::{PoolSearch, Selector};
+use tenure_core::query::{LockView, PoolSearch, Selector};
 use tenure_core::wire::client::{Rejection, ServerMessage};
 use tenure_core::wire::codes;
 
@@ -29,9 +30,16 @@ pub struct EditedTags {
     pub new: Tags,
 }
 
+/// The locks that a claim for a pool names. From level 6 on, it may get another one.
+pub(crate) struct Candidates {
+    pub(crate) keys: Vec<Key>,
+    pub(crate) tainted: Vec<Key>,
+}
+
 impl Client {
     /// A request for any free lock with these labels, or for [several](LockRequest::count). It fails with
-    /// `codes::NOT_FOUND` if too few locks have them.
+    /// `codes::NOT_FOUND` if too few locks have them. [`Guard::grant`](crate::Guard::grant) names the locks,
+    /// which have the labels at the time of the grant.
     pub fn lock_from_pool(&self, labels: Selector) -> LockRequest {
         self.lock("").with_pool(labels)
     }
@@ -42,11 +50,12 @@ impl Client {
         labels: Selector,
         tolerates: Tags,
         count: u8,
-    ) -> Result<Vec<Key>, Error> {
+        pick: Pick,
+    ) -> Result<Candidates, Error> {
         let search = PoolSearch {
             labels: Some(labels.clone()),
             tolerates: tolerates.clone(),
-            prefers_first: true,
+            prefers_first: pick == Pick::First,
             seed: getrandom::u64().map_err(Error::Random)?,
             ..PoolSearch::default()
         };
@@ -56,21 +65,24 @@ impl Client {
             Locks
         )?;
         let mut locks = seen.value.locks;
+        let is_tainted = |lock: &LockView| {
+            let own = lock.card.iter().map(|it| &it.taints);
+            let mut all = own.chain(lock.tainted_prefix.iter().map(|it| &it.taints));
+            all.any(|taints| !tolerates.tolerate(taints.as_bytes()))
+        };
         // A server before version 0.4 has listed the whole pool by name, and tainted locks must come last.
         if locks.len() > CLAIM_KEYS_MAX {
-            locks.sort_by_key(|lock| {
-                let own = lock.card.iter().map(|it| &it.taints);
-                let mut all = own.chain(lock.tainted_prefix.iter().map(|it| &it.taints));
-                all.any(|taints| !tolerates.tolerate(taints.as_bytes()))
-            });
+            locks.sort_by_key(is_tainted);
         }
+        let tainted = locks.iter().filter(|it| is_tainted(it));
+        let tainted = Vec::from_iter(tainted.map(|it| it.key.clone()));
         let keys = fitting_keys(locks.into_iter().map(|it| it.key));
         let text = match keys.len() {
             0 => format!("no lock that you may read has the labels {labels}"),
             found if found < count.into() => {
                 format!("the pool {labels} has only {found} of {count} locks")
             }
-            _ => return Ok(keys),
+            _ => return Ok(Candidates { keys, tainted }),
         };
         Err(Error::Failed(Failed::Rejected(Rejection {
             code: codes::NOT_FOUND.number,

@@ -34,13 +34,27 @@ impl Client {
     /// Renews a lease by its proof, for `ttl` from now, or for its own ttl if `None`.
     ///
     /// A shorter `ttl` ends the lease earlier only if this client holds it. Otherwise it counts for
-    /// later renewals: see [`Self::renew_following`].
+    /// later renewals: see [`Self::shorten`].
     ///
     /// # Errors
     ///
     /// The proof is wrong, the grant is not held or not a lease, or no server answered.
     pub async fn renew(&self, proof: Proof, ttl: Option<Duration>) -> Result<Renewed, Error> {
         Ok(self.renew_following(proof, ttl, None).await?.renewed)
+    }
+
+    /// Renews a lease so that it ends after `ttl`, even if a later end was promised. Make sure that no
+    /// process relies on that. If another renewal intervenes, the later end stays: see [`Renewal::remaining`].
+    ///
+    /// # Errors
+    ///
+    /// The proof is wrong, the grant is not held or not a lease, or no server answered.
+    pub async fn shorten(&self, proof: Proof, ttl: Duration) -> Result<Renewal, Error> {
+        let first = self.renew_following(proof.clone(), Some(ttl), None).await?;
+        match first.remaining {
+            Some(_) => self.renew_following(proof, Some(ttl), first.number).await,
+            None => Ok(first),
+        }
     }
 
     /// Like [`Self::renew`]. A shorter `ttl` ends the lease earlier if `follows` is the number of its

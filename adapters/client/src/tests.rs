@@ -13,6 +13,7 @@ use tenure_core::protocol::key::encode_path_prefix;
 use tenure_rt::{block_on, clock, spawn};
 
 mod api_key;
+mod bookings;
 mod claims;
 mod convert;
 mod discovery;

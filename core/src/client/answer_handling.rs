@@ -44,6 +44,11 @@ impl Client {
             self.expect_final_answer(claim);
         }
         if let ServerMessage::Rejected(no) = reply {
+            let mut pending = pending;
+            if pending.fall_back_to_short_wait(&no) {
+                self.pending.insert(id, pending);
+                return self.send_request(id);
+            }
             self.on_rejected(id, pending, no);
             self.on_request_settled(id, seq);
         } else {

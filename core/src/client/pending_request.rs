@@ -2,7 +2,7 @@
 
 use super::{CallId, Failed, HeldGrant};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Slot, TicketId};
-use crate::base::limits::KEY_RETRY_MAX;
+use crate::base::limits::{KEY_RETRY_MAX, SHORT_WAIT_MS_MAX};
 use crate::base::time::HostTime;
 use crate::node::input::ClientRequest;
 use crate::protocol::command;
@@ -65,6 +65,8 @@ pub(super) struct PendingRequest {
 pub(super) struct RequestOptions {
     /// How long a claim may wait in its queue, in addition to the patience for an answer.
     pub(super) wait: Duration,
+    /// Whether the claim has asked for the longest wait, and so accepts the longest that a server allows.
+    pub(super) is_wait_unlimited: bool,
     /// When the call ends at the latest, whatever is left of its wait.
     pub(super) ends_at: Option<HostTime>,
     /// Whether the client renews the grant.
@@ -169,6 +171,26 @@ impl PendingRequest {
         self.postponed_by = Some(Box::new(no));
         self.sent = None;
         self.tries += 1;
+    }
+
+    /// Prepares another attempt, if this one may have been refused for a wait that needs level 6. The
+    /// claim keeps its id, since a newer server may have queued or granted an earlier attempt.
+    pub(super) fn fall_back_to_short_wait(&mut self, no: &Rejection) -> bool {
+        let may_fall_back = self.options.is_wait_unlimited && no.code == codes::INVALID.number;
+        if let ClientRequest::Acquire(claim) = &mut self.request
+            && may_fall_back
+            && claim.wait_ms > SHORT_WAIT_MS_MAX
+        {
+            claim.wait_ms = SHORT_WAIT_MS_MAX;
+            self.sent = None;
+            return true;
+        }
+        false
+    }
+
+    /// Whether it is a claim that waits without this client.
+    pub(super) const fn is_detached(&self) -> bool {
+        matches!(&self.request, ClientRequest::Acquire(claim) if claim.detached)
     }
 
     /// The error for a request that is given up. It is the reason of the last postponement, if a

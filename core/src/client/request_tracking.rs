@@ -9,7 +9,7 @@ use super::{
 use crate::base::ids::{RequestId, TicketId};
 use crate::base::limits::{
     HOLDER_BYTES_MAX, ITEM_BYTES_MAX, KEY_BYTES_MAX, LOCK_DELAY_MS_MAX, PRIORITY_MAX,
-    REASON_BYTES_MAX, VALUE_BYTES_MAX,
+    REASON_BYTES_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use crate::base::time::HostTime;
 use crate::node::input::{ClientRequest, Convert, Proof, Query, RequestTiming};
@@ -102,6 +102,7 @@ impl Client {
             } => {
                 terms.ends_at = timeout.map(|timeout| self.now.plus(timeout));
                 terms.renew = renew;
+                terms.is_wait_unlimited = acquire.wait_ms == WAIT_MS_MAX && !acquire.detached;
                 terms.wait = Duration::from_millis(acquire.wait_ms);
                 Ok(ClientRequest::Acquire(acquire))
             }
@@ -389,7 +390,9 @@ impl Client {
         if pending.first_sent.is_none() {
             pending.first_sent = Some(self.now);
             let wait = core::mem::take(&mut pending.options.wait);
-            pending.deadline = pending.deadline.plus(wait);
+            if !pending.is_detached() {
+                pending.deadline = pending.deadline.plus(wait);
+            }
         }
         pending.limit_to_end_of_call(self.now);
         pending.sent = Some(self.now);

@@ -31,7 +31,7 @@ impl Client {
             let key = (pending.purpose == RequestPurpose::Open).then_some(id);
             return Some(key.map_or(command::RetryIdentity::None, command::RetryIdentity::Key));
         }
-        let session = self.session.id();
+        let session = self.session.id().filter(|_| !pending.is_detached());
         let Some(session) =
             session.filter(|session| can_have_session_seq(&pending.request, *session))
         else {

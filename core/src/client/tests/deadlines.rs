@@ -2,7 +2,7 @@
 
 use super::background_cleanup::{make_reachable, make_unreachable};
 use super::*;
-use crate::base::limits::KEY_RETRY_MAX;
+use crate::base::limits::{KEY_RETRY_MAX, SHORT_WAIT_MS_MAX, WAIT_MS_MAX};
 
 fn late(slot: u64) -> Reply {
     let slot = Slot::new(slot);
@@ -162,4 +162,20 @@ fn a_wait_ends_with_the_timeout_and_its_verdict_gets_another_second() {
         failure_of(&world, call),
         Some(&Failed::TimedOut { sent: true })
     );
+}
+
+#[test]
+fn only_the_longest_wait_falls_back_to_a_day_and_stays_the_same_request() {
+    let too_long = Reply::Failed(Failure::Invalid("the wait is too long"));
+    let mut world = World::without_session();
+    let call = world.call(acquire(LEASE, WAIT_MS_MAX));
+    let first = world.answer(&too_long);
+    let second = world.answer(&too_long);
+    assert_eq!(second.client, first.client);
+    assert!(matches!(second.ask, ClientRequest::Acquire(it) if it.wait_ms == SHORT_WAIT_MS_MAX));
+    assert!(failure_of(&world, call).is_some());
+
+    let call = world.call(acquire(LEASE, WAIT_MS_MAX - 1));
+    world.answer(&too_long);
+    assert!(failure_of(&world, call).is_some());
 }

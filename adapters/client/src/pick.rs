@@ -1,0 +1,71 @@
+//! Which lock a claim takes if several are free.
+
+use crate::client_handle::Client;
+use crate::error::Error;
+use bytes::Bytes;
+use tenure_core::protocol::key::Key;
+use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::query::{EventQuery, LockEventKind, Scope};
+
+/// How many of the latest events are searched for the last grant.
+const EVENTS_READ_MAX: usize = 256;
+
+/// Which lock of a pool, or of alternatives, a claim takes if several are free.
+#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub enum Pick {
+    /// The first in the order of keys.
+    #[default]
+    First,
+    /// A random one.
+    Random,
+    /// The next after the one that was granted last, to any client. This costs a read of recent
+    /// events. If they have no such grant, the choice is random.
+    RoundRobin,
+}
+
+impl Pick {
+    /// The index of the lock to try first. A tainted one would give its turns to its neighbour.
+    pub(crate) async fn first_index(
+        self,
+        client: &Client,
+        locks: &LockSet,
+        tainted: &[Key],
+    ) -> Result<u8, Error> {
+        let last = match self {
+            Self::First => return Ok(0),
+            Self::Random => None,
+            Self::RoundRobin => find_last_granted(client, locks).await?,
+        };
+        let usable = (0..)
+            .zip(locks.iter())
+            .filter(|(_, it)| !tainted.contains(&it.key));
+        let usable = Vec::from_iter(usable);
+        let chosen = if let Some(last) = last {
+            usable.iter().find(|(_, it)| it.key > last)
+        } else {
+            let random = getrandom::u32().map_err(Error::Random)?;
+            usable.get(usize::try_from(random).unwrap_or(0) % usable.len().max(1))
+        };
+        Ok(chosen.map_or(0, |(index, _)| *index))
+    }
+}
+
+/// A counter in the client would not do, since each job may be a process of its own.
+async fn find_last_granted(client: &Client, locks: &LockSet) -> Result<Option<Key>, Error> {
+    let first = &locks.first().key;
+    let last = locks.iter().last().map_or(first, |it| &it.key);
+    let pairs = first.as_bytes().iter().zip(last.as_bytes());
+    let prefix = Bytes::from_iter(pairs.map_while(|(one, other)| (one == other).then_some(*one)));
+    let query = EventQuery {
+        of: Scope::Locks {
+            prefix,
+            selector: None,
+        },
+        after: None,
+        limit: EVENTS_READ_MAX,
+    };
+    let mut events = client.history(query).await?.value.transitions.into_iter();
+    let grant = events.rfind(|it| it.what == LockEventKind::Granted && locks.of(&it.key).is_some());
+    Ok(grant.map(|it| it.key))
+}
