@@ -13,6 +13,7 @@ mod fixtures;
 mod frames;
 mod history;
 mod login;
+mod long_waits;
 mod matched;
 #[expect(deprecated, reason = "a program of a release uses the old names")]
 mod program;

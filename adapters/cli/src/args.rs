@@ -1,7 +1,7 @@
 //! The options of the commands of `tenure`.
 
 use crate::output::print::OutputFormat;
-use clap::{Args, Subcommand};
+use clap::{ArgGroup, Args, Subcommand};
 use parsers::{parse_endless_wait, parse_pid, parse_session_grace, parse_wait_timeout, parse_zone};
 use rustix::process::Pid;
 use std::ffi::{OsStr, OsString};
@@ -117,7 +117,7 @@ impl ServiceArgs {
 pub(crate) struct LockArgs {
     #[command(flatten)]
     pub(crate) claim: ClaimArgs,
-    /// Give up after waiting this long, such as 5m. Use it when a job must not hang. Default: wait until the lock is free.
+    /// Give up after waiting this long, such as 5m. At most 30d. Use it when a job must not hang. Default: wait until the lock is free.
     #[arg(long, short, value_name = "TIME", value_parser = parse_endless_wait, conflicts_with = "try_once")]
     pub(crate) wait: Option<Duration>,
     /// Fail at once if the lock is not free. Use it to skip a run while another one is in progress.
@@ -193,12 +193,19 @@ impl RunArgs {
 
 /// The arguments of `acquire`.
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("lifetime").args(["ttl", "expires"]).multiple(true))]
+#[command(mut_arg("wait", |wait| wait.default_value_if("when_free", "true", "forever")))]
 pub(crate) struct AcquireCommandArgs {
     #[command(flatten)]
     pub(crate) acquire: AcquireArgs,
     /// Fail at once if the lock is not free. This is the default.
     #[arg(long = "try", conflicts_with = "wait")]
     try_once: bool,
+    /// If the lock is held, queue the booking and exit with 0. Use it to be next without a running process. The booking waits for 30d or
+    /// --wait, and its ttl starts at the grant. A token is printed only if the lock was free.
+    #[arg(long, requires_all = ["owner", "lifetime"],
+          conflicts_with_all = ["try_once", "while_pid", "newest", "or", "and", "overlap", "limits", "key"])]
+    pub(crate) when_free: bool,
     /// Print no notices or warnings, to keep the log of a script short.
     #[arg(long, short)]
     pub(crate) quiet: bool,
@@ -221,7 +228,7 @@ pub(crate) struct AcquireArgs {
     /// Book the lock under this name. Use it when you want to renew or release the lock from another shell or machine, without the token.
     #[arg(long, value_name = "NAME", value_parser = parse_owner, conflicts_with = "key")]
     pub(crate) owner: Option<String>,
-    /// Wait up to this long if the lock is held, instead of failing at once.
+    /// Wait up to this long if the lock is held, instead of failing at once. At most 30d.
     #[arg(long, short, value_name = "TIME", default_value = "0s", value_parser = parse_wait_timeout)]
     pub(crate) wait: Duration,
     #[command(flatten)]

@@ -75,6 +75,7 @@ Examples:
 Examples:
   T=$(tenure acquire deploy); …; tenure release deploy --token \"$T\"
   tenure acquire staging/1 --ttl 8h --owner ann --reason 'load test'   # book it
+  tenure acquire staging/1 --ttl 1d --owner bob --when-free            # be next
   tenure release staging/1 --owner ann")]
     Acquire(AcquireCommandArgs),
     /// Release a lock.
@@ -83,7 +84,7 @@ Examples:
     Renew(renew::RenewArgs),
     /// Change the number of permits of a lock while it is in use.
     Resize(resize::ResizeArgs),
-    /// Remove a waiting client from the queue of a lock.
+    /// Remove a waiting client or booking from its queue.
     Cancel(cancel::CancelArgs),
     /// Revoke a lock, and give its holder time to finish.
     Revoke(force_unlock::RevokeArgs),

@@ -10,9 +10,10 @@ use crate::output::blockers::ClaimedLocks;
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};
 use std::time::Duration;
-use tenure_client::{Fence, Key, Mode, Part, Selector, Tags};
+use tenure_client::{Fence, Key, Mode, Part, Pick, Selector, Tags};
 use tenure_core::base::limits::{CLAIM_KEYS_MAX, PERMITS_MAX};
 use tenure_core::base::token::{PrivateKey, TokenText};
+use tenure_core::base::value_parsers::{normalize_keyword, trim_pasted_value};
 
 /// The heading in the help for options that few users need.
 pub(crate) const ADVANCED: &str = "Advanced";
@@ -35,6 +36,10 @@ pub(crate) struct ClaimArgs {
     #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "pool",
           value_parser = RangedU64ValueParser::<u8>::new().range(1..=CLAIM_KEYS_MAX as u64))]
     pub(crate) count: u8,
+    /// Which lock of --labels or --or to take if several are free: first (by name), random or round-robin. Use it to spread jobs over the
+    /// devices.
+    #[arg(long, value_name = "STRATEGY", default_value = "first", value_parser = parse_pick, requires = "pool")]
+    pub(crate) pick: Pick,
     /// Obey the limits for these pairs, such as repo=web. Use it to cap how many similar jobs run at once: the job takes a permit of each
     /// limit that applies. See `tenure limit`.
     #[arg(long, value_name = "PAIRS", value_parser = pairs_parser(), overrides_with = "limits", conflicts_with = "or")]
@@ -85,6 +90,15 @@ pub(crate) struct ClaimArgs {
     /// token.
     #[arg(long, value_name = "FILE", value_parser = read_private_key, help_heading = ADVANCED)]
     pub(crate) key: Option<PrivateKey>,
+}
+
+fn parse_pick(text: &str) -> Result<Pick, &'static str> {
+    match &*normalize_keyword(trim_pasted_value(text)) {
+        "first" => Ok(Pick::First),
+        "random" => Ok(Pick::Random),
+        "round-robin" => Ok(Pick::RoundRobin),
+        _ => Err("expected first, random or round-robin"),
+    }
 }
 
 impl ClaimArgs {

@@ -23,7 +23,7 @@ use tenure_core::protocol::command::check_owner_name;
 use tenure_core::protocol::key::NameLint;
 use tenure_server::settings::resolve_path;
 
-const HOUR_MS: u64 = 3_600_000;
+const DAY_MS: u64 = 86_400_000;
 
 /// Parses `30s`, `250ms`, `5m` or `2h`. Other programs read a number without a unit as seconds.
 /// Here a small number without a unit is refused, and a large one means milliseconds.
@@ -47,7 +47,7 @@ pub(crate) fn parse_ttl(text: &str) -> Result<Ttl, String> {
         return Ok(Ttl::None);
     }
     let ttl = parse_duration(text)?;
-    let days = LEASE_MS_MAX / (24 * HOUR_MS);
+    let days = LEASE_MS_MAX / DAY_MS;
     match to_millis(ttl) {
         TTL_MS_MIN..=LEASE_MS_MAX => Ok(Ttl::Lease(ttl)),
         _ => Err(format!("expected {TTL_MS_MIN}ms to {days}d, or none")),
@@ -61,7 +61,7 @@ pub(crate) fn parse_wait_timeout(text: &str) -> Result<Duration, String> {
     }
     match parse_duration(text)? {
         wait if to_millis(wait) <= WAIT_MS_MAX => Ok(wait),
-        _ => Err(format!("the maximum is {}h", WAIT_MS_MAX / HOUR_MS)),
+        _ => Err(format!("the maximum is {}d", WAIT_MS_MAX / DAY_MS)),
     }
 }
 
@@ -274,10 +274,10 @@ mod tests {
         assert_eq!(parse_ttl("none"), Ok(Ttl::None));
         assert!(parse_ttl("499ms").is_err() && parse_ttl("721h").is_err());
         assert_eq!(parse_wait_timeout("24h"), seconds(86_400));
-        assert_eq!(parse_wait_timeout("Unlimited"), seconds(86_400));
+        assert_eq!(parse_wait_timeout("Unlimited"), seconds(30 * 86_400));
         assert_eq!(
-            parse_wait_timeout("100h"),
-            Err("the maximum is 24h".to_owned())
+            parse_wait_timeout("721h"),
+            Err("the maximum is 30d".to_owned())
         );
     }
 

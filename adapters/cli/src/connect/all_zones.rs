@@ -35,12 +35,9 @@ pub(crate) async fn print_list<Body: DeserializeOwned, const N: usize, const M: 
         given.map(|(name, it)| format!("&{name}={}", percent_encode(it))),
         "",
     );
-    let first = format!("/v1/all-zones/{name}?limit={PAGE_MAX}{query}");
-    let mut path = first.clone();
-    loop {
-        let page = get_when_served(&view.service, &path).await?;
+    visit_pages(&view.service, name, &query, |page| {
         let mut rows = Vec::new();
-        for json in array_or_empty(&page[name]) {
+        for json in page {
             if let Some(cells) = cells(&read_body(json)?).filter(|_| rows_max > 0) {
                 rows.push((json, prepend(safe_json_text(&json["zone"]), &cells)));
                 rows_max -= 1;
@@ -50,7 +47,25 @@ pub(crate) async fn print_list<Body: DeserializeOwned, const N: usize, const M: 
             OutputFormat::Table => table.print_page(rows.into_iter().map(|(_, cells)| cells))?,
             OutputFormat::Json => print_lines(rows.into_iter().map(|(json, _)| json))?,
         }
-        let Some(cursor) = page["cursor"].as_str().filter(|_| rows_max > 0) else {
+        Ok(rows_max > 0)
+    })
+    .await
+}
+
+/// Passes the rows of each page to `visit`, which returns whether it wants more. Each field of `query`
+/// begins with `&`.
+pub(crate) async fn visit_pages(
+    service: &ServiceArgs,
+    name: &str,
+    query: &str,
+    mut visit: impl FnMut(&[Value]) -> Result<bool, Exit>,
+) -> Result<(), Exit> {
+    let first = format!("/v1/all-zones/{name}?limit={PAGE_MAX}{query}");
+    let mut path = first.clone();
+    loop {
+        let page = get_when_served(service, &path).await?;
+        let wants_more = visit(array_or_empty(&page[name]))?;
+        let Some(cursor) = page["cursor"].as_str().filter(|_| wants_more) else {
             return Ok(());
         };
         path = format!("{first}&cursor={}", percent_encode(cursor));

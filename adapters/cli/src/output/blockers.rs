@@ -20,6 +20,21 @@ pub(crate) enum ClaimedLocks {
     Named(Vec<Key>),
 }
 
+/// The holders among the blockers, and the waiting claim for which a free lock of a pool is kept.
+pub(crate) fn split_kept_for(by: &[Blocker]) -> (&[Blocker], Option<&Blocker>) {
+    match by.split_last() {
+        Some((last, holders)) if last.fence == Fence::default() => (holders, Some(last)),
+        _ => (by, None),
+    }
+}
+
+pub(crate) fn describe_kept_for(claim: &Blocker) -> String {
+    format!(
+        "a free device is kept for the earlier claim of {}",
+        terminal_safe_text(&claim.holder)
+    )
+}
+
 /// The end of a message that lists the holders.
 pub(crate) async fn describe_blockers(
     client: &Client,
@@ -27,10 +42,12 @@ pub(crate) async fn describe_blockers(
     claim: Option<&ClaimedLocks>,
 ) -> String {
     let mut each = Vec::new();
-    for holder in by {
+    let (holders, kept_for) = split_kept_for(by);
+    for holder in holders {
         each.push(describe_blocker(client, holder, claim).await);
     }
-    each.extend((by.len() == BLOCKERS_SHOWN_MAX).then(|| "perhaps others".to_owned()));
+    each.extend((by.len() >= BLOCKERS_SHOWN_MAX).then(|| "perhaps others".to_owned()));
+    each.extend(kept_for.map(describe_kept_for));
     match each.join("; ") {
         none if none.is_empty() => none,
         holders => format!(": {holders}"),

@@ -13,6 +13,12 @@ pub(crate) async fn not_acquired_error(
     claim: Option<&ClaimedLocks>,
 ) -> Exit {
     let mut exit = error_with_holders(client, error, claim).await;
+    if error
+        .rejection()
+        .is_some_and(|no| no.text.contains("the wait is too long"))
+    {
+        exit.message += ": the maximum is 30d, or 24h until all servers run version 0.5";
+    }
     if error.is(codes::WAIT_TIMEOUT) {
         exit.code = Code::WaitTimeout;
     } else if UNAVAILABLE.iter().any(|code| error.is(*code)) {

@@ -1,11 +1,13 @@
 //! Prints what a request would result in.
 
-use crate::output::blockers::{ClaimedLocks, describe_blockers, name_blocker};
+use crate::output::blockers::{
+    ClaimedLocks, describe_blockers, describe_kept_for, name_blocker, split_kept_for,
+};
 use crate::output::exit::Exit;
 use crate::output::lock_fields::{blocker_to_json, format_lock_name};
 use crate::output::lock_view;
 use crate::output::print::{OutputFormat, print_line, print_lines};
-use crate::output::text::{format_ordinal, join_with};
+use crate::output::text::{format_ordinal, join_with, utf8_lossy};
 use serde_json::{Map, Value, json};
 use tenure_client::{Client, Explained, codes};
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
@@ -25,14 +27,18 @@ pub(crate) async fn print_dry_run_result(
         Explained::Do { ends } => ("do", None, None, &**ends),
         Explained::Fail(no) => ("fail", None, Some(no), &*no.by),
     };
+    let (holders, kept_for) = split_kept_for(by);
     if output == OutputFormat::Json {
         let mut json = json!({
             "would": would,
             "position": position,
             "code": no.and_then(|no| codes::by_number(no.code)).map(|code| code.name),
             "detail": no.map(|no| &no.text),
-            "holders": by.iter().map(blocker_to_json).collect::<Vec<_>>(),
+            "holders": holders.iter().map(blocker_to_json).collect::<Vec<_>>(),
         });
+        if let Some(claim) = kept_for {
+            json["kept_for"] = utf8_lossy(&claim.holder).into();
+        }
         for (name, value) in details {
             json[name] = value;
         }
@@ -67,9 +73,10 @@ pub(crate) async fn print_dry_run_result(
         }
         Explained::Fail(no) => no.text.clone(),
     })?;
-    for holder in by {
+    for holder in holders {
         let name = name_blocker(client, holder).await;
         print_line(format!("  held by   {name}   fence {}", holder.fence))?;
     }
+    print_lines(kept_for.map(|it| format!("  {}", describe_kept_for(it))))?;
     print_lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| lock_view::truncated_list_line(by.len())))
 }

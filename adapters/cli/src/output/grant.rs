@@ -81,10 +81,9 @@ pub(crate) fn print_renewal(
         format_lock_name(name),
         format_duration(ttl_ms)
     ))?;
-    if let Some((left, number)) = remaining_ms.zip(renewal.number) {
-        let (left, ttl) = (format_duration(left), format!("--ttl {ttl_ms}ms"));
+    if let Some(left) = remaining_ms.map(format_duration) {
         print_line(format!(
-            "  it still expires in {left}, as promised before; to shorten that, renew with {ttl} --follows {number}"
+            "  it still expires in {left}, as promised before; to end it earlier, add --shorten"
         ))?;
     }
     let revoked = |left| format!("  revoked: it ends in {left}, and renewals do not extend it");

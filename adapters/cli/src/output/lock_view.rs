@@ -15,8 +15,8 @@ use tenure_core::base::limits::HOLDERS_SHOWN_MAX;
 use tenure_core::protocol::key::KeyKind;
 use tenure_server::bodies::{HolderBody, LockBody};
 
-/// The output of `show`.
-pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
+/// The output of `show`. The users and owners of waiters come from `details`, an answer over HTTP.
+pub(crate) fn format_lines(view: &LockView, details: Option<&LockBody>) -> Vec<String> {
     let name = format_lock_name(&view.key);
     let body = LockBody::of(view);
     let state = match &*view.holders {
@@ -53,7 +53,11 @@ pub(crate) fn format_lines(view: &LockView) -> Vec<String> {
             lost.fence
         )
     }));
-    lines.extend((1..).zip(&view.waiters).map(waiter_line));
+    lines.extend(
+        (1..)
+            .zip(&view.waiters)
+            .map(|(position, it)| waiter_line(position, it, details)),
+    );
     let listed = u64::try_from(view.waiters.len()).unwrap_or(u64::MAX);
     if let more @ 1.. = view.waiting.saturating_sub(listed) {
         lines.push(format!("  and {more} more waiting"));
@@ -156,8 +160,12 @@ fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
     line
 }
 
-fn waiter_line((position, waiter): (u64, &WaiterView)) -> String {
-    let holder_name = terminal_safe_text(&waiter.holder);
+fn waiter_line(position: u64, waiter: &WaiterView, details: Option<&LockBody>) -> String {
+    let mut named = details.iter().flat_map(|it| &it.waiters);
+    let holder_name = match named.find(|it| it.ticket == waiter.ticket.to_string()) {
+        Some(it) => format_holder_names(&waiter.holder, it.user.as_bytes(), it.owner.as_bytes()),
+        None => terminal_safe_text(&waiter.holder),
+    };
     let since = format_duration(waiter.waiting_ms);
     let reason = match waiter.is_tainted {
         true => " for a taint to be removed",

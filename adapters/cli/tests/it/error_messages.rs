@@ -38,7 +38,7 @@ fn a_wrong_command_is_answered_with_the_right_one() {
         (&["acquire", "a", "--tree"], "--and cw:FOLDER"),
         (&["serve"], "add --dev"),
         (&["serve", "--servers", "3"], "Usage: tenure serve --dev"),
-        (&["acquire", "a", "--wait", "100h"], "the maximum is 24h"),
+        (&["acquire", "a", "--wait", "31d"], "the maximum is 30d"),
         (&["ls", "--endpoints", "127.0.0.1:port"], "HOST:PORT"),
     ];
     for (words, hint) in cases {

@@ -4,6 +4,7 @@ mod ambiguous_lines;
 mod at_least;
 mod balancer;
 mod bench;
+mod bookings;
 mod claims;
 mod commands;
 mod connecting;

@@ -9,12 +9,12 @@ use std::process::Output;
 use tenure_tests::balancer::Balancer;
 
 /// Starts a line of the shell, with standard error among its output.
-fn start(service: &Service, line: &str) -> RunningProcess {
+pub(crate) fn start(service: &Service, line: &str) -> RunningProcess {
     let mut command = shell(Path::new(&service.file("")), &format!("exec {line} 2>&1"));
     RunningProcess::run(command.env("TENURE_ENDPOINTS", &service.endpoint))
 }
 
-fn run_as(service: &Service, key: &str, line: &str) -> Output {
+pub(crate) fn run_as(service: &Service, key: &str, line: &str) -> Output {
     let mut command = service.command(&words(line));
     command
         .env("TENURE_API_KEY", key.trim())

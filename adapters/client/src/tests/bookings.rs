@@ -51,7 +51,10 @@ fn a_signed_claim_gets_a_device_that_was_labelled_while_it_waited() {
         let waiting = spawn(job.lock_from_pool(pool).wait(TIMEOUT).acquire());
         busy.contended().await.expect("the server answers");
         label("b").await;
-        let guard = waiting.await.expect("b is free");
+        let guard = waiting
+            .await
+            .expect("it does not panic")
+            .expect("b is free");
         assert_eq!(guard.grant().key(), &path("b"));
         job.renew(guard.proof(), None)
             .await

@@ -86,6 +86,11 @@ impl Backup {
             ),
             "The other members, invitations and the history are gone.".to_owned(),
         ];
+        losses.extend(
+            machine
+                .describe_waiting_bookings()
+                .map(|it| format!("The waiting booking of {it} is cancelled.")),
+        );
         let undecided = self.header.undecided;
         if undecided > 0 {
             let first = slot.get().saturating_sub(undecided) + 1;

@@ -17,6 +17,8 @@ use crate::protocol::command::{Command, Operation};
 use crate::protocol::key::Key;
 use crate::protocol::pool::Pool;
 use alloc::boxed::Box;
+use alloc::format;
+use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 /// Whether a detached claim may still be served.
@@ -135,5 +137,24 @@ impl Machine {
                     .removed_users
                     .contains(delegating_service_of(user).as_bytes())
         })
+    }
+
+    /// Each waiting booking, for people: its lock or pool, zone, owner and user. It visits all waiting claims.
+    pub fn describe_waiting_bookings(&self) -> impl Iterator<Item = String> {
+        let tickets = self.tickets.iter().map(|(_, ticket)| ticket);
+        tickets
+            .filter(|it| it.is_detached() && self.is_ticket_alive(it))
+            .filter_map(|ticket| {
+                let target = match ticket.pool_class() {
+                    Some(class) => format!("the pool {}", class.pool),
+                    None => Key::copied(self.requested_lock_keys(ticket).next()?).to_string(),
+                };
+                let zone = &self.shared.zones().get(&ticket.zone)?.name;
+                let owner = String::from_utf8_lossy(ticket.owner_name());
+                let user = String::from_utf8_lossy(self.user_name(ticket.user()));
+                Some(format!(
+                    "{target:?} in zone {zone} (owner {owner:?}, user {user:?})"
+                ))
+            })
     }
 }

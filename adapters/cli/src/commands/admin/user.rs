@@ -26,6 +26,7 @@ pub(crate) use whoami::whoami;
 
 mod explain_rights;
 mod permission_table;
+mod removal;
 mod whoami;
 
 /// The subcommands of `user`.
@@ -74,7 +75,7 @@ pub(crate) enum UserCommand {
         #[command(flatten)]
         service: ServiceArgs,
     },
-    /// Remove a user with all API keys and permissions.
+    /// Remove a user with all API keys and permissions, and list the locks that the user still holds.
     Rm {
         /// Name of the user.
         #[arg(value_name = "USER")]
@@ -160,9 +161,7 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             let path = format!("{}:key", user_url_path(name));
             issue_and_print_api_key(&path, form.into_iter().collect(), key, service).await
         }
-        UserCommand::Rm { name, service } => print_config_change(
-            &send_config_change("DELETE", &user_url_path(name), Vec::new(), None, service).await?,
-        ),
+        UserCommand::Rm { name, service } => removal::remove_user(name, service).await,
         UserCommand::Allow {
             given,
             max_locks,

@@ -1,11 +1,11 @@
 //! `acquire`: takes a lock. `lock` and `explain` build their requests in the same way.
 
 use crate::args::{AcquireArgs, AcquireCommandArgs, ClaimArgs, Ttl, holder_name};
-use crate::commands::claim::enclosing_locks;
 use crate::commands::claim::newest::claim_unless_overtaken;
 use crate::commands::claim::wait_notices::{
     print_holder_while_waiting, print_refusals_while_waiting,
 };
+use crate::commands::claim::{booking, enclosing_locks};
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
 use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
@@ -23,6 +23,10 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     let acquire = &args.acquire;
     if args.attached {
         return run_renewer(acquire).await;
+    }
+    if args.when_free {
+        server_log::set_quiet(args.quiet);
+        return booking::book_when_free(acquire).await;
     }
     let watch = |pid| WatchedProcess::open(pid, acquire.claim.ttl);
     let watched = args.while_pid.map(watch).transpose()?;
@@ -127,7 +131,7 @@ pub(crate) fn build_lock_request(
         request = request.value(value.clone());
     }
     let request = request.lock_delay(claim.lock_delay);
-    let request = request.priority(claim.priority);
+    let request = request.priority(claim.priority).pick(claim.pick);
     let request = match (claim.ttl, claim.expires) {
         (_, Some(after)) => request.expires(after),
         (Ttl::Lease(ttl), None) => request.ttl(ttl),

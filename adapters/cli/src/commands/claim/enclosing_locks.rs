@@ -6,6 +6,7 @@ use crate::commands::claim::acquire::build_lock_request;
 use crate::commands::command_line_parser::ambiguity::Ambiguity;
 use crate::commands::command_line_parser::typed_line::TypedLine;
 use crate::connect::native_client::connect_client;
+use crate::output::blockers::split_kept_for;
 use crate::output::exit::Exit;
 use std::time::Duration;
 use tenure_client::{Blocker, Client, Explained, Fence, Mode, Proof, TokenText};
@@ -50,6 +51,7 @@ pub(crate) async fn check_wait(
         Err(error) if error.is_no_service() => return Err(error.into()),
         _ => return Ok(()), // the claim itself reports a refusal
     };
+    let (by, _) = split_kept_for(&by);
     let own_fence = find_fence_in_zone(&client, token).await;
     let is_of_token = |by: &Blocker| own_fence == Some(by.fence);
     let is_enclosing = |by: &Blocker| {

@@ -22,6 +22,7 @@ Examples:
   tenure renew deploy/prod --token … --shared                      # let others share it
   tenure renew deploy/prod --token … --mode exclusive --wait 1m    # hold it alone again
   tenure renew staging/1 --owner ann --ttl 12h                     # extend a booking
+  tenure renew staging/1 --owner ann --ttl 1h --shorten            # end it earlier
 An upgrade to a stronger mode, and --adopt, print a new token and a new fencing token. Use these from then on.")]
 pub(crate) struct RenewArgs {
     #[command(flatten)]
@@ -29,11 +30,14 @@ pub(crate) struct RenewArgs {
     /// New ttl, counted from now; at most 30d. Default: the latest ttl of the lock.
     #[arg(long, short = 't', value_name = "TIME", value_parser = parse_ttl, conflicts_with = "ModeArgs")]
     ttl: Option<Ttl>,
+    /// Let the lock expire after --ttl, even if that is earlier than before. Use it to shorten a booking, but not the lock of a running job.
+    #[arg(long, requires = "ttl", conflicts_with_all = ["follows", "adopt", "ModeArgs"])]
+    shorten: bool,
     /// Take the lock over from another process, and print a new token. Use it in a task that was handed a token: only one process can adopt
     /// it.
     #[arg(long, conflicts_with_all = ["owner", "ttl", "ModeArgs"])]
     adopt: bool,
-    /// Number of the last renewal, or 0 if there was none. You need it only to shorten the remaining time of the lock.
+    /// Like --shorten, but only if this is the number of the last renewal, or 0 if there was none.
     #[arg(long, value_name = "NUMBER", requires = "ttl", help_heading = ADVANCED)]
     follows: Option<u32>,
     #[command(flatten)]
@@ -105,8 +109,16 @@ async fn send_renewal(renew: &RenewArgs, client: &Client, proof: Proof) -> Resul
         )
         .await;
     }
-    let renewal = client.renew_following(proof, ttl, renew.follows).await;
+    let renewal = match ttl.filter(|_| renew.shorten) {
+        Some(ttl) => client.shorten(proof, ttl).await,
+        None => client.renew_following(proof, ttl, renew.follows).await,
+    };
     let renewal = token_request_result(client, renewal).await?;
+    if renew.shorten && renewal.remaining.is_some() {
+        return Err(Exit::refused(
+            "the lock was not shortened, because another client renewed it at the same time",
+        ));
+    }
     print_renewal(&renew.grant.name, &renewal, renew.view.output)
 }
 

@@ -2,7 +2,9 @@
 
 use crate::args::ClaimArgs;
 use crate::connect::native_client::NOTICE_DELAY;
-use crate::output::blockers::{describe_blocker, describe_blockers};
+use crate::output::blockers::{
+    describe_blocker, describe_blockers, describe_kept_for, split_kept_for,
+};
 use crate::output::escape::terminal_safe_text;
 use std::convert::Infallible;
 use std::future::pending;
@@ -56,6 +58,8 @@ pub(crate) async fn print_holder_while_waiting(
     {
         let holders = describe_blockers(client, &no.by, None).await;
         eprintln!("tenure: waiting for a permit: {}{holders}", no.text);
+    } else if let (_, Some(earlier)) = split_kept_for(&by) {
+        eprintln!("tenure: waiting, because {}", describe_kept_for(earlier));
     } else if let Some(by) = by.first() {
         let subject = match (&*claim.names, &*claim.and, &claim.limits) {
             _ if claim.count > 1 => format!("{} locks of the pool", claim.count),

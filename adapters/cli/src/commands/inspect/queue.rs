@@ -48,7 +48,11 @@ pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
                 .chain(Some(by).filter(|by| !by.is_empty())),
             ": ",
         );
-        [id, waits, name(one), format_session_locks(one), by]
+        let locks = match rows_have_users() && one["labels"].is_string() {
+            true => format!("pool {}", safe_json_text(&one["labels"])),
+            false => format_session_locks(one),
+        };
+        [id, waits, name(one), locks, by]
     };
     // Even an empty prefix selects only paths, and no locks on pairs.
     let filter = match queue.prefix.as_str() {
@@ -63,6 +67,11 @@ pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
 fn format_wait_target(ticket: &Value) -> Option<String> {
     if ticket["tainted"] == true {
         return Some("a taint".to_owned());
+    }
+    for (field, words) in [("set_aside", "set aside"), ("kept_for", "an earlier claim")] {
+        if ticket[field].is_string() {
+            return Some(format!("{words} ({})", safe_json_text(&ticket[field])));
+        }
     }
     let limit = &ticket["limit"];
     if limit.is_object() {

@@ -1,10 +1,14 @@
 //! `show`: the holders and the queue of one lock.
 
 use crate::args::ShowArgs;
-use crate::connect::native_client::{await_with_slow_notice, connect_client};
+use crate::connect::http::{self, percent_encode};
+use crate::connect::native_client::{NOTICE_DELAY, await_with_slow_notice, connect_client};
 use crate::output::exit::Exit;
 use crate::output::lock_view;
 use crate::output::print::{self, OutputFormat};
+use crate::output::response_reader::read_body;
+use tenure_rt::clock;
+use tenure_server::bodies::LockBody;
 
 pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
     let client = connect_client(&show.view.service)?;
@@ -16,6 +20,23 @@ pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
     print::warn_if_stale(&seen);
     match show.view.output {
         OutputFormat::Json => print::print_line(lock_view::to_json(&seen.value)),
-        OutputFormat::Table => print::print_lines(lock_view::format_lines(&seen.value)),
+        OutputFormat::Table => {
+            let details = match seen.value.waiters.is_empty() {
+                true => None,
+                false => clock::timeout(NOTICE_DELAY, Box::pin(fetch_details(show)))
+                    .await
+                    .flatten(),
+            };
+            print::print_lines(lock_view::format_lines(&seen.value, details.as_ref()))
+        }
     }
+}
+
+/// Only HTTP has the users and owners of waiters. If its port is out of reach, they are left out.
+async fn fetch_details(show: &ShowArgs) -> Option<LockBody<'static>> {
+    let service = &show.view.service;
+    let name = percent_encode(&show.name.to_string());
+    let path = format!("locks/{name}?stale={}", show.freshness.stale);
+    let path = http::zone_path(service, &path).await;
+    read_body(&http::get(service, &path).await.ok()?).ok()
 }

@@ -382,7 +382,7 @@ mod tests {
     }
 
     /// Whether a claim gets a lock that is free only after two of the longest waits.
-    fn is_granted_on_the_third_day(wait: Duration) -> bool {
+    fn is_granted_at_the_third_request(wait: Duration) -> bool {
         let requests = Cell::new(0);
         let claim = async |wait| {
             assert_eq!(wait, WAIT_MAX);
@@ -397,7 +397,7 @@ mod tests {
 
     #[test]
     fn a_wait_without_end_outlasts_the_longest_request() {
-        assert!(is_granted_on_the_third_day(Duration::MAX));
-        assert!(!is_granted_on_the_third_day(WAIT_MAX));
+        assert!(is_granted_at_the_third_request(Duration::MAX));
+        assert!(!is_granted_at_the_third_request(WAIT_MAX));
     }
 }

@@ -44,7 +44,7 @@ fn each_of_many_holders_is_told_with_its_fence() {
         "  held by   host-17   shared   fence 17   5 s ago",
         "  held by   host-18   shared   fence 18   5 s ago",
     ];
-    assert_eq!(format_lines(&view), expected);
+    assert_eq!(format_lines(&view, None), expected);
     let expected = ["db", "shared", "-", "0", "host-17 and 1 more"];
     assert_eq!(to_row(&LockBody::of(&view)), expected);
 }
@@ -53,7 +53,7 @@ fn each_of_many_holders_is_told_with_its_fence() {
 fn permits_are_added_up() {
     let permits = |n| Mode::Permits { n, capacity: 5 };
     let view = held_by(vec![holder(1, permits(1)), holder(2, permits(3))]);
-    assert_eq!(format_lines(&view)[0], "db   4 of 5   2 holders");
+    assert_eq!(format_lines(&view, None)[0], "db   4 of 5   2 holders");
     assert_eq!(to_row(&LockBody::of(&view))[1], "4 of 5");
 }
 
@@ -61,7 +61,7 @@ fn permits_are_added_up() {
 fn what_ends_with_a_lock_is_told_with_it() {
     let mut one = holder(17, Mode::Exclusive);
     one.others = vec![key("part/a"), key("part/c")];
-    let lines = format_lines(&held_by(vec![one]));
+    let lines = format_lines(&held_by(vec![one]), None);
     assert_eq!(lines[0], "db   exclusive   fence 17");
     let others = "  with      part/a, part/c: one claim, whose locks end together";
     assert_eq!(lines[2], others);
@@ -71,7 +71,7 @@ fn what_ends_with_a_lock_is_told_with_it() {
 fn a_list_that_is_cut_off_says_so() {
     let holders = (1..).take(HOLDERS_SHOWN_MAX);
     let view = held_by(holders.map(|fence| holder(fence, Mode::Shared)).collect());
-    let lines = format_lines(&view);
+    let lines = format_lines(&view, None);
     assert_eq!(lines[0], "db   shared   100 or more holders");
     let last = "  and perhaps more: only 100 are shown";
     assert_eq!(lines.last().map(String::as_str), Some(last));

@@ -22,7 +22,7 @@ fn next_message(chat: &Receiver) -> String {
 
 #[test]
 #[ignore = "needs curl and jq"]
-fn a_chat_channel_hears_of_bookings_that_end_and_of_nothing_else() {
+fn a_chat_channel_hears_of_bookings_that_begin_or_end_and_of_nothing_else() {
     if !can_run_program("curl") || !can_run_program("jq") {
         return;
     }
@@ -45,7 +45,6 @@ fn a_chat_channel_hears_of_bookings_that_end_and_of_nothing_else() {
         let line = format!("tenure {command} {lock} --fence {fence} --reason urgent");
         site.start_as(2, "olga", &line).expect_exit(0);
     };
-    let _watcher = site.start("watcher", &format!("{variables}{watch}"));
     acquire(&format!(
         "staging/1 --ttl 1h --owner qa --reason '{REASON}'"
     ));
@@ -59,6 +58,7 @@ fn a_chat_channel_hears_of_bookings_that_end_and_of_nothing_else() {
     reminder.expect_exit(0);
     assert!(chat.is_silent());
 
+    let _watcher = site.start("watcher", &format!("{variables}{watch}"));
     let metrics = format!("curl -s http://{}/metrics", site.members.http(1));
     wait_until("the script watches", || {
         site.run_as_operator(&metrics)
@@ -71,14 +71,18 @@ fn a_chat_channel_hears_of_bookings_that_end_and_of_nothing_else() {
         next_message(&chat),
         format!("{booking} was revoked by olga: urgent")
     );
+    acquire("staging/1 --ttl 1s --owner next --reason demo --when-free");
     take_away("force-unlock", "staging/1");
     assert_eq!(
         next_message(&chat),
         format!("{booking} was ended by olga: urgent")
     );
-    acquire("staging/2 --ttl 1s --owner qa --reason demo");
     assert_eq!(
         next_message(&chat),
-        "staging/2: the booking of ann (demo) has expired"
+        "staging/1: the booking of ann (demo) has begun"
+    );
+    assert_eq!(
+        next_message(&chat),
+        "staging/1: the booking of ann (demo) has expired"
     );
 }

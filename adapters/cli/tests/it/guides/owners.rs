@@ -5,7 +5,7 @@ use super::site::{SHORT, Site, WAITS, unit_setting};
 
 #[test]
 fn a_booking_is_extended_and_released_by_its_owner_and_no_other() {
-    let [setup, login, book, extend, release, work, look] = blocks("book-an-environment.md");
+    let [setup, login, book, extend, release, queue, work, look] = blocks("book-an-environment.md");
     let mut site = Site::new(&setup);
     site.add_users(&substitute(&setup, "ann", "bob"));
     site.install("deploy.sh", SHORT);
@@ -41,11 +41,17 @@ fn a_booking_is_extended_and_released_by_its_owner_and_no_other() {
     assert_eq!(site.started(), ["desktop"]);
     bob(&release).expect_exit(0);
     assert_eq!(site.run(&release).trim(), "Nothing to release.");
+
+    bob(&book).expect_exit(0);
+    site.expect_outputs(&queue, &["1st in the queue", "Cancelled."]);
+    bob(&substitute(&extend, "7d", "1h --shorten")).expect_exit(0);
+    let left = site.show("staging/1")["holders"][0]["remaining_ms"].as_u64();
+    assert!(matches!(left, Some(..=3_600_000)), "{left:?}");
 }
 
 #[test]
 fn a_pipeline_waits_for_a_booking_whose_work_fails_is_cancelled_and_is_revoked() {
-    let [setup, _, book, extend, release, work, _] = blocks("book-an-environment.md");
+    let [setup, _, book, extend, release, _, work, _] = blocks("book-an-environment.md");
     let [ci_setup, job, _] = blocks("ci-steps.md");
     let mut site = Site::behind_firewall(&setup);
     site.add_users(&substitute(&ci_setup, "deploy/", "staging/"));
@@ -82,7 +88,7 @@ fn a_pipeline_waits_for_a_booking_whose_work_fails_is_cancelled_and_is_revoked()
 
 #[test]
 fn of_twenty_bookings_with_one_owner_one_succeeds() {
-    let [setup, _, book, _, _, _, _] = blocks("book-an-environment.md");
+    let [setup, _, book, _, _, _, _, _] = blocks("book-an-environment.md");
     let site = Site::new(&setup);
     let claims = [(); 20].map(|()| site.start("ann", &format!("{book}echo exit $?")));
     let outputs = claims.map(|shell| shell.expect_exit(0));

@@ -25,7 +25,7 @@ fn waiting_jobs_skip_a_broken_device_and_get_it_after_its_repair() {
     site.wait_for_waiters("dev/2", 1);
     let _fourth = site.start("d", &job);
     site.wait_for_waiters("dev/2", 2);
-    let _fifth = site.start("e", &job);
+    let fifth = site.start("e", &job);
     site.wait_for_waiters("dev/2", 3);
 
     site.end("a", 1);
@@ -45,6 +45,10 @@ fn waiting_jobs_skip_a_broken_device_and_get_it_after_its_repair() {
 
     site.start("ann", &book).expect_exit(73);
     site.run("tenure label dev/3 kind=android");
+    site.wait_until_started(6);
+    assert_eq!(site.started()[5], "e dev/3");
+    site.end("e", 0);
+    fifth.expect_exit(0);
     assert!(site.run(&book).contains("dev/3"));
     site.run("tenure release dev/3 --owner ann; tenure label dev/3 kind-");
     site.start("ann", &book).expect_exit(73);
@@ -91,7 +95,7 @@ fn a_failing_job_and_its_repair_leave_the_taint_of_an_operator() {
 #[test]
 fn a_job_for_two_devices_waits_for_bookings_and_leaves_none_behind() {
     let [setup, label, job, book, pair, _, _, _, _] = blocks("device-pool.md");
-    let [.., release, _, _] = blocks::<7>("book-an-environment.md");
+    let [.., release, _, _, _] = blocks::<8>("book-an-environment.md");
     let site = Site::behind_firewall(&setup);
     let release = |device| {
         site.start("ann", &substitute(&release, "staging/1", device))

@@ -1,0 +1,69 @@
+//! `acquire --when-free`: a booking that waits without a process.
+
+use crate::args::{AcquireArgs, Ttl};
+use crate::commands::claim::acquire::build_acquire_request;
+use crate::connect::native_client::connect_client;
+use crate::output::client_errors::not_acquired_error;
+use crate::output::exit::{Code, Exit};
+use crate::output::grant::print_grant;
+use crate::output::print::{OutputFormat, print_line};
+use crate::output::text::{format_ordinal, join_with};
+use serde_json::json;
+use tenure_client::{Booking, Error, codes};
+use tenure_server::console::shell_quote::quote;
+
+pub(super) async fn book_when_free(args: &AcquireArgs) -> Result<(), Exit> {
+    if args.wait.is_zero() || args.claim.ttl == Ttl::None {
+        return Err(Exit::usage(
+            "--when-free cannot be used with --wait 0s or --ttl none",
+        ));
+    }
+    let client = connect_client(&args.view.service)?;
+    let cancel = cancel_command(args);
+    match build_acquire_request(&client, args).book_when_free().await {
+        Ok(Booking::Granted { grant, proof, .. }) => {
+            for warning in grant.warnings_for(true) {
+                eprintln!("tenure: warning: {warning}");
+            }
+            print_grant(&grant, &proof.text(), args.view.output)
+        }
+        Ok(Booking::Queued {
+            ticket, position, ..
+        }) => {
+            if args.view.output == OutputFormat::Json {
+                return print_line(
+                    json!({ "queued": true, "ticket": ticket.to_string(), "position": position }),
+                );
+            }
+            // Standard output stays empty, since scripts take it for the token.
+            let position = format_ordinal(position);
+            eprintln!(
+                "tenure: the booking waits as the {position} in the queue, with ticket {ticket}. To cancel it: {cancel}"
+            );
+            Ok(())
+        }
+        Ok(_) => Err(Error::Confused.into()),
+        Err(error)
+            if error.is(codes::OWNED) && error.rejection().is_some_and(|no| no.by.is_empty()) =>
+        {
+            let message =
+                format!("a booking of this owner already waits (owned). To cancel it: {cancel}");
+            Err(Exit::new(Code::NotAcquired, message))
+        }
+        Err(error) => {
+            Err(not_acquired_error(&client, &error, Some(&args.claim.claimed_locks())).await)
+        }
+    }
+}
+
+/// Unlike the ticket, this also ends a booking that has begun meanwhile.
+fn cancel_command(args: &AcquireArgs) -> String {
+    let target = match &args.claim.labels {
+        Some(labels) => format!("--labels {}", quote(labels)),
+        None => join_with(args.claim.names.iter().map(quote), " "),
+    };
+    format!(
+        "tenure cancel {target} --owner {}",
+        quote(args.owner.as_deref().unwrap_or_default())
+    )
+}

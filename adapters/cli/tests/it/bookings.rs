@@ -1,0 +1,152 @@
+//! Bookings that wait, long waits, and the device that a pool chooses.
+
+use crate::commands::{Service, wait_until};
+use crate::sharing::{run_as, start};
+use std::collections::BTreeSet;
+
+fn lab(devices: &[&str]) -> Service {
+    let service = Service::start();
+    for name in devices {
+        service.run_line(&format!("label {name} os=14"));
+    }
+    service
+}
+
+/// Runs the command at the end of a message, and waits for a line with this text.
+fn follow_advice(service: &Service, message: &str, expected: &str) {
+    let (_, command) = message.trim().rsplit_once(" it: ").expect(message);
+    start(service, command).line_with(expected);
+}
+
+#[test]
+fn a_booking_waits_without_a_process_and_is_cancelled_at_each_stage() {
+    let service = lab(&["a"]);
+    for target in ["a", "--labels os=14"] {
+        let book = |owner| format!("acquire {target} --ttl 1d --owner {owner} --when-free");
+        let token = service.run_line(&book("ann"));
+        let queued = &service.json_values(&book("bob"))[0];
+        assert!(
+            queued["queued"] == true && queued["position"] == 1,
+            "{queued}"
+        );
+        service.assert_fails(&book("bob"), 73, "already waits");
+        let notice = service.notices(&book("o'hara"));
+        assert!(notice.contains("2nd in the queue"), "{notice}");
+        follow_advice(&service, &notice, "Cancelled.");
+        let ticket = queued["ticket"].as_str().expect("it waits");
+        service.run_line(&format!("cancel {ticket}"));
+
+        assert_eq!(service.run_line(&book("bob")), "");
+        service.run_ok(&["release", "a", "--token", token.trim()]);
+        service.run_line("verify a --owner bob");
+        let cancel = format!("cancel {target} --owner bob");
+        assert!(service.run_line(&cancel).starts_with("Released"));
+        assert_eq!(service.run_line(&cancel), "Nothing to cancel.\n");
+    }
+}
+
+#[test]
+fn options_that_do_not_fit_are_refused_with_their_cause() {
+    let service = Service::start();
+    for (line, cause) in [
+        ("acquire a --when-free --ttl 1d", "--owner"),
+        ("acquire a --when-free --owner bob", "--ttl"),
+        ("acquire a --when-free --owner bob --ttl none", "--ttl none"),
+        ("acquire a --when-free --owner bob --ttl 1d -w 0s", "--wait"),
+        ("acquire a b --when-free --owner bob --ttl 1d", "one lock"),
+        ("acquire a --pick random", "--labels"),
+        ("acquire a --or b --pick best", "round-robin"),
+        ("cancel a", "--owner"),
+        ("cancel --labels os=14", "--owner"),
+        ("renew a --owner bob --shorten", "--ttl"),
+    ] {
+        service.assert_fails(line, 2, cause);
+    }
+}
+
+#[test]
+fn a_waiting_job_skips_a_relabelled_device_and_gets_a_new_one() {
+    let service = lab(&["old"]);
+    service.run_line("acquire old --ttl 1h --owner ann");
+    let mut job = start(&service, "tenure lock --labels os=14 --wait 29d -- env");
+    wait_until("it waits", || service.json_values("queue").len() == 1);
+    service.run_line("label old os=15");
+    service.run_line("release old --owner ann");
+    service.run_line("label new os=14");
+    assert_eq!(job.line_with("LOCK_NAME="), "LOCK_NAME=new");
+    assert!(job.child.wait().expect("it ends").success());
+    service.run_line("acquire new");
+}
+
+#[test]
+fn jobs_spread_over_the_working_devices() {
+    let service = lab(&["dev/1", "dev/2", "dev/3", "dev/4"]);
+    service.run_line("taint dev/2 broken=yes");
+    let key = service.run_ok(&["user", "add", "ci", "--allow=lock dev/*"]);
+    let take = |pick| {
+        let line = format!("lock --labels os=14 --pick {pick} -- printenv LOCK_NAME");
+        let output = run_as(&service, &key, &line);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stdout).expect("it is text")
+    };
+    let picks = [
+        "first",
+        "round-robin",
+        "round_robin",
+        "Round-Robin",
+        "first",
+    ];
+    assert_eq!(
+        picks.map(take).concat(),
+        "dev/1\ndev/3\ndev/4\ndev/1\ndev/1\n"
+    );
+    let mut seen = BTreeSet::new();
+    assert!((0..100).any(|_| seen.insert(take("random")) && seen.len() == 3));
+}
+
+#[test]
+fn a_refusal_names_the_claim_for_which_a_device_is_kept() {
+    let service = lab(&["a", "b"]);
+    service.run_line("acquire a --ttl 1h");
+    service.run_line(
+        "acquire --labels os=14 --count 2 --ttl 1h --owner qa --reason matrix --when-free",
+    );
+    let kept = "a free device is kept for the earlier claim of matrix";
+    service.assert_fails("acquire b", 73, kept);
+    service.assert_fails("acquire --labels os=14 --wait 10ms", 124, kept);
+    service.assert_fails("explain b", 1, kept);
+    let explained = &service.json_values("explain b --wait 1h")[0];
+    assert!(
+        explained["kept_for"] == "matrix" && explained["holders"][0].is_null(),
+        "{explained}"
+    );
+    start(&service, "tenure lock b -- true").line_with(kept);
+}
+
+#[test]
+fn an_operator_learns_of_bookings_that_stay_or_would_be_cancelled() {
+    let service = Service::start();
+    service.run_line("zone add lab");
+    service.run_line("acquire b --ttl 1h");
+    let key = service.run_ok(&["user", "add", "ann", "--allow=lock *", "--zone=*"]);
+    for lock in ["a --zone lab", "b"] {
+        let line = format!("acquire {lock} --ttl 30d --owner qa --when-free");
+        assert!(run_as(&service, &key, &line).status.success());
+    }
+    wait_until("HTTP answers in time", || {
+        service
+            .run_line("show b")
+            .contains("(user ann, owner qa)   waiting")
+    });
+    let backup = service.run_ok(&["snapshot", "save", &service.file("backup")]);
+    let loss = r#"booking of "b" in zone default (owner "qa", user "ann") is cancelled"#;
+    assert!(backup.contains(loss), "{backup}");
+
+    let warning = service.notices("user rm ann");
+    assert!(
+        warning.contains("ann still holds a for ") && warning.lines().count() == 1,
+        "{warning}"
+    );
+    follow_advice(&service, &warning, "");
+    service.run_line("acquire a --zone lab");
+}
