@@ -15,7 +15,8 @@ const HOLDER_BYTES_MAX = 128;
 const NEEDS = { capacity: ["lock"], count: ["labels"], keep: ["owner"], fence: ["lock", "owner"] };
 const CLAIM_OPTIONS = ["tolerates", "shared", "limits", "lock-delay"];
 const ONLY_TO_HOLD = ["lock", "labels", "capacity", "count", "newest", "owner", "keep", "fence", ...CLAIM_OPTIONS];
-const EXCLUDES = { fence: CLAIM_OPTIONS, verify: ["release", ...ONLY_TO_HOLD], release: ONLY_TO_HOLD };
+const OF_EARLIER_STEP = [...ONLY_TO_HOLD, "endpoints", "zone"];
+const EXCLUDES = { fence: CLAIM_OPTIONS, verify: ["release", ...OF_EARLIER_STEP], release: OF_EARLIER_STEP };
 const CLIENT_VARIABLE = /^(INPUT_(ENDPOINTS|API-KEY|ZONE)|TENURE_.*|HOME|USERPROFILE|XDG_CONFIG_HOME)$/i;
 
 /** @typedef {ReturnType<typeof readInputs>} Inputs */

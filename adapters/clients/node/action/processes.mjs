@@ -8,6 +8,10 @@ import { readFileSync, readdirSync, readlinkSync } from "node:fs";
 const TRACKING_ID = /^github_[\da-f-]{36}$/;
 /** A container has no such mark. RUNNER_TEMP belongs to one runner, which has one job at a time. */
 const JOB_VARIABLES = ["RUNNER_TRACKING_ID", "RUNNER_TEMP", "GITHUB_RUN_ID", "GITHUB_RUN_ATTEMPT", "GITHUB_JOB"];
+/** The worker logs each step's condition before it starts the step (ConditionTraceWriter.cs, HostTraceListener.cs). */
+const CONDITION = /(?<=^\[[^\]\n]* INFO )(StepsRunner|CompositeActionHandler)\] (Evaluating:|Skipping step) .*/gm;
+/** A condition that names no status gets this prefix (PipelineTemplateConverter.cs). */
+const NEEDS_SUCCESS = /^\w+\] Evaluating: (success\(\)$|\(success\(\) && )/;
 
 /** Returns nothing if the process has ended or is another user's.
  * @type {(path: string, reader?: (path: string, encoding: "utf8") => string) => string | undefined} */
@@ -65,6 +69,17 @@ export class Work {
             this.#list(),
             (it) => starts.get(it.pid) === it.start || (it.isMarked && files.has(it.outputFile)),
         );
+    }
+
+    /** Whether a failure would have skipped the running step. Only the worker's log tells, if it can be read. */
+    isStepOrdinary() {
+        if (!this.#worker) return undefined;
+        const folder = `${this.#worker}/fd`;
+        const files = read(folder, (path) => readdirSync(path).join())?.split(",");
+        const log = files?.find((it) => /\/Worker_[\w-]+\.log$/.test(read(`${folder}/${it}`, readlinkSync) ?? ""));
+        const lines = (log && read(`${folder}/${log}`)?.match(CONDITION)) || [];
+        const outer = lines.filter((it) => it.startsWith("StepsRunner")).at(-1);
+        return outer ? NEEDS_SUCCESS.test(outer) && NEEDS_SUCCESS.test(lines.at(-1) ?? "") : undefined;
     }
 
     /** @type {(all: Map<number, Entry>, isRoot: (entry: Entry) => boolean) => Entry[]} */

@@ -6,13 +6,13 @@ import { renew } from "./grant.mjs";
 import { connect } from "./inputs.mjs";
 import { messageOf } from "./runner.mjs";
 
-/** @typedef {{ reason: string, killAt: number }} Loss */
+/** @typedef {{ reason: string, stopAt: number, killAt: number }} Loss */
 
 const RETRY_MS = 1000;
 /** The cluster's clock may run fast by 0.05 %, and the runner's slow by as much. */
 const TRUSTED = 0.999;
-/** SIGTERM comes so long before the end, and SIGKILL half as long. By default, a job gets nearly all of its time. */
-export const NOTICE_MS = { beforeExpiry: 4000, whenLost: 1000 };
+/** With `before-expiry`, SIGTERM comes so long before the end, and SIGKILL half as long. */
+const NOTICE_MS = 4000;
 
 export class Renewals {
     #state;
@@ -36,7 +36,7 @@ export class Renewals {
     /** Renews, and goes on in the background. An answer that took long leaves no time for work. */
     async start() {
         do await this.#renew();
-        while (this.loss && this.#revokedAt === Infinity);
+        while (now() >= this.loss.stopAt && this.#revokedAt === Infinity);
         void this.#repeat();
     }
 
@@ -44,16 +44,15 @@ export class Renewals {
         return now() >= this.#expiresAt && this.#revokedAt === Infinity;
     }
 
-    /** @returns {Loss | undefined} */
+    /** What happens without a further renewal.
+     * @returns {Loss} */
     get loss() {
         const { stop, ttl } = this.#state;
-        if (this.#isLost) return { reason: "a server said that it is not held", killAt: 0 };
-        if (stop === "never") return undefined;
-        const isEarly = stop === "before-expiry";
-        const end = isEarly ? this.#expiresAt : this.#revokedAt;
-        const notice = isEarly ? Math.min(ttl / 4, NOTICE_MS.beforeExpiry) : NOTICE_MS.whenLost;
+        if (this.#isLost) return { reason: "a server said that it is not held", stopAt: 0, killAt: 0 };
+        const end = { "before-expiry": this.#expiresAt, "when-lost": this.#revokedAt, never: Infinity }[stop];
+        const notice = stop === "before-expiry" ? Math.min(ttl / 4, NOTICE_MS) : 0;
         const reason = this.#revokedAt < Infinity ? "an operator revoked it" : "no server renewed it in time";
-        return now() >= end - notice ? { reason, killAt: end - notice / 2 } : undefined;
+        return { reason, stopAt: end - notice, killAt: end - notice / 2 };
     }
 
     async #renew() {

@@ -1,53 +1,60 @@
 // Stops the job's work. The runner then skips ordinary steps, and runs those that clean up.
+import { execFile } from "node:child_process";
 import { setTimeout } from "node:timers/promises";
 import { now } from "../dist/cjs/time.js";
 import { isRunning } from "./processes.mjs";
-import { CHECK_MS, failRunningStep, messageOf } from "./runner.mjs";
+import { CHECK_MS, failRunningStep } from "./runner.mjs";
 
 /** @import { Entry, Process, Work } from "./processes.mjs" */
 
-/** Returns whether the signal was allowed.
- * @type {(target: Process, signal: NodeJS.Signals) => boolean} */
+/** Each is tried once, since sudo reports refusals to the administrator. */
+const sudoCommands = new Set();
+
+/** Work that sudo has started needs sudo to stop. Returns false if nothing is left to try.
+ * @type {(target: Process, signal: "TERM" | "KILL") => boolean} */
 function send(target, signal) {
     try {
-        return !isRunning(target) || process.kill(target.pid, signal);
-    } catch (error) {
-        if (!isRunning(target)) return true;
-        console.error(`cannot stop the process ${target.pid}: ${messageOf(error)}`);
-        return false;
+        return !isRunning(target) || process.kill(target.pid, `SIG${signal}`);
+    } catch {
+        const kill = `kill -s ${signal} ${target.pid}`;
+        if (sudoCommands.has(kill) || !isRunning(target)) return false;
+        sudoCommands.add(kill);
+        execFile("sudo", ["-n", ...kill.split(" ")], (error) => {
+            if (error && isRunning(target)) console.error(`cannot stop another user's process: run \`sudo ${kill}\``);
+        });
+        return true;
     }
 }
 
 /** Sends SIGTERM, and SIGKILL from the time `killAt`.
  * @type {(work: Work, processes: Entry[], killAt: number) => Promise<void>} */
 export async function terminate(work, processes, killAt) {
-    if (now() < killAt) for (const each of processes) send(each, "SIGTERM");
+    if (now() < killAt) for (const each of processes) send(each, "TERM");
     const known = new Map(processes.map((it) => [it.pid, it]));
-    for (;;) {
-        let left = work.follow([...known.values()]);
+    for (let left = processes; left.length > 0; left = work.follow([...known.values()])) {
         for (const each of left) known.set(each.pid, each);
-        if (now() >= killAt) left = left.filter((it) => send(it, "SIGKILL"));
-        if (left.length === 0) return;
+        if (now() >= killAt && left.filter((it) => send(it, "KILL")).length === 0) return;
         await setTimeout(CHECK_MS);
     }
 }
 
-/** Between two steps, it waits for the next one: only a failed step keeps the runner from going on.
- * @type {(work: Work, killAt: number, isOver: () => boolean) => Promise<void>} */
-export async function stopWork(work, killAt, isOver) {
-    /** @type {Promise<void>[]} */
-    const endings = [];
-    /** @type {Entry[]} */
-    const signalled = [];
-    do {
+/**
+ * Also stops the ordinary steps that begin later: after `continue-on-error`, or a loss between two steps. If the
+ * runner does not show their kind, all steps after a failed one count as cleaning up.
+ * @param {Work} work
+ * @param {{ killAt: number, hasFailed: boolean, isOver: () => boolean }} job Another lock may have failed it.
+ */
+export async function stopWork(work, { killAt, hasFailed, isOver }) {
+    const isOrdinary = () => work.isStepOrdinary() ?? !hasFailed;
+    for (let isFirst = true; isFirst || !isOver(); isFirst = false) {
         const { processes, step } = work.find();
-        if (step) failRunningStep();
-        const hasFailed = step && isRunning(step);
-        const fresh = processes.filter(({ pid }) => !signalled.some((it) => it.pid === pid));
-        signalled.push(...fresh);
-        if (fresh.length > 0) endings.push(terminate(work, fresh, killAt));
-        if (hasFailed) break;
-        await setTimeout(CHECK_MS);
-    } while (!isOver());
-    await Promise.all(endings);
+        const isDue = (isFirst && !hasFailed) || isOrdinary(); // after `find`, as steps follow quickly
+        const spared = step && !isDue ? work.follow([step]) : [];
+        if (step && isDue) failRunningStep();
+        if (step && isRunning(step)) hasFailed = true;
+        const targets = processes.filter(({ pid }) => !spared.some((it) => it.pid === pid));
+        await terminate(work, targets, killAt);
+        do await setTimeout(CHECK_MS);
+        while (!isOver() && !isOrdinary());
+    }
 }

@@ -249,6 +249,7 @@ function claimOptions() {
         const run = await job({ labels: "action=tablet", count: "2" }, sameJob).main();
         assert.deepEqual(run.outputs.locks?.split("\n"), devices);
         await job({ release: devices[1], keep: "1h" }, sameJob).main({ error: /keep has no effect with release/ });
+        await job({ release: devices[1], zone: "other" }, sameJob).main({ error: /zone has no effect/ });
         await job({ release: devices[1] }, sameJob).main();
         for (const device of devices) await assertFree(device);
         await job({ verify: devices[0] }, sameJob).main({ error: /no earlier step holds/ });

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { Client } from "../../dist/cjs/index.js";
-import { findProcess } from "../processes.mjs";
+import { Work, findProcess } from "../processes.mjs";
 import { pathOf } from "./job.mjs";
 import { CHECKS, EXAMPLES, github, laterJob, verifyingJob } from "./examples.mjs";
 import { Workflow, setting, until } from "./workflow.mjs";
@@ -19,10 +19,15 @@ import { Workflow, setting, until } from "./workflow.mjs";
 const ttl = "10s";
 const root = mkdtempSync(join(tmpdir(), "tenure-losses-"));
 process.on("exit", () => rmSync(root, { recursive: true }));
-const TENURE_API_KEY = setting("ACTION_ADMIN_KEY");
-const admin = new Client({ endpoints: setting("ACTION_SERVER"), apiKey: TENURE_API_KEY, zone: "default" });
+const zone = "shop";
+const admin = new Client({ endpoints: setting("ACTION_SERVER"), apiKey: setting("ACTION_ADMIN_KEY"), zone });
+await admin.request("PUT", `/v1/zones/${zone}`);
+/** @type {{ api_key: string }} */
+const user = await admin.request("POST", "/v1/users", { body: { user: "ci", right: "lock deploy/*", zone } });
+const ci = new Client({ endpoints: setting("ACTION_SERVER"), apiKey: user.api_key, zone });
 const CI = {
-    TENURE_API_KEY,
+    TENURE_API_KEY: user.api_key,
+    TENURE_ZONE: zone,
     CI_PIPELINE_ID: "7",
     RUN_URL: "run",
     CI_JOB_URL: "run",
@@ -30,9 +35,12 @@ const CI = {
     WORKSPACE_TMP: ".",
 };
 const DEPLOY = { run: "deploy.sh" };
+const TOLERANT = { ...DEPLOY, continuesOnError: true };
 const FURTHER = { run: "further" };
 /** @type {Step} */
 const CLEAN_UP = { run: "echo yes >cleaned", condition: "always" };
+/** @type {Step} */
+const LONG_CLEAN_UP = { ...CLEAN_UP, run: `echo $$ >cleaning; until [ -e go ]; do sleep 0.2; done; ${CLEAN_UP.run}` };
 
 /** @type {(lock: string) => Promise<number>} */
 const fenceOf = async (lock) => (await admin.locked(lock))?.fence ?? assert.fail(`${lock} is free`);
@@ -108,8 +116,7 @@ function table() {
             test(`${way}: ${loss}`, async (t) => {
                 const { job, lock } = await newJob(t);
                 const { status } = await inTurn(async () => {
-                    const kept =
-                        text === laterJob ? await admin.lock(lock, { owner: "7", ttl, renew: false }) : undefined;
+                    const kept = text === laterJob ? await ci.lock(lock, { owner: "7", ttl, renew: false }) : undefined;
                     return start(job, [
                         ...parse(adapt(text, { lock, fence: kept?.fence.toString() })),
                         FURTHER,
@@ -132,8 +139,7 @@ function table() {
         }
         test(`${way}: passes without a loss`, async (t) => {
             const { job, lock } = await newJob(t);
-            const kept =
-                text === laterJob ? await admin.lock(lock, { owner: "7", ttl: "1h", renew: false }) : undefined;
+            const kept = text === laterJob ? await ci.lock(lock, { owner: "7", ttl: "1h", renew: false }) : undefined;
             writeFileSync(job.path("working"), "");
             await inTurn(() => job.play(...parse(adapt(text, { lock, fence: kept?.fence.toString() })), FURTHER));
             assert.equal(await job.post(), "success", job.read("log"));
@@ -164,7 +170,7 @@ function reach() {
                 { run: "setsid sleep 300 & echo $! >orphan" },
                 { run: stubborn },
                 FURTHER,
-                { run: "until [ -e go ]; do sleep 0.2; done; echo yes >cleaned", condition: "always" },
+                LONG_CLEAN_UP,
             );
             await start(neighbour.job, [DEPLOY]);
             await revoke(lock);
@@ -214,13 +220,15 @@ function neighbours() {
 }
 
 function gaps() {
-    test("a loss between two steps stops the second", async (t) => {
-        const { job, lock } = await newJob(t);
-        await inTurn(() => job.play({ inputs: { lock, ttl } }, { run: "sleep 300 & echo $! >orphan" }));
-        await force(lock);
-        await until(() => !job.runs("orphan"));
-        assert.equal(await job.play(DEPLOY), "failure");
-    });
+    for (const isContainer of [false, true]) {
+        test(`a loss between two steps stops the second${isContainer ? ", in a container" : ""}`, async (t) => {
+            const { job, lock } = await newJob(t, { isContainer });
+            await inTurn(() => job.play({ inputs: { lock, ttl } }, { run: "sleep 300 & echo $! >orphan" }));
+            await force(lock);
+            await until(() => !job.runs("orphan"));
+            assert.equal(await job.play(DEPLOY), "failure");
+        });
+    }
     test("where nothing can be stopped, the action warns, and the running step fails at its end", async (t) => {
         const { job, lock } = await newJob(t, {
             preload: "Object.defineProperty(process, 'platform', { value: 'darwin' })",
@@ -243,14 +251,102 @@ function gaps() {
     });
 }
 
+function laterSteps() {
+    for (const loss of ["revocation", "outage"]) {
+        test(`continue-on-error lets no ordinary step run beside the next holder: ${loss}`, async (t) => {
+            const { job, lock } = await newJob(t);
+            const second = { ...TOLERANT, run: "echo $$ >second; sleep 300" };
+            const steps = [TOLERANT, second, { run: "sleep 300" }, FURTHER, LONG_CLEAN_UP];
+            const { status } = await begin(job, { inputs: { lock, ttl, stop: "before-expiry" } }, ...steps);
+            await LOSSES[loss]?.(job, lock, true);
+            await nextHolder(lock);
+            assert.ok(!job.read("second") || !job.runs("second"));
+            writeFileSync(job.path("go"), "");
+            assert.deepEqual([await status, job.read("begun"), job.read("cleaned")], ["failure", "deploy.sh", "yes"]);
+        });
+    }
+    for (const isContainer of [false, true]) {
+        test(`a second loss spares the step that cleans up${isContainer ? ", in a container" : ""}`, async (t) => {
+            const { job, lock } = await newJob(t, { isContainer });
+            const inner = `${lock}/inner`;
+            const steps = [{ run: "sleep 300 & echo $! >orphan" }, { inputs: { lock: inner, ttl } }, DEPLOY];
+            const { status } = await begin(job, { inputs: { lock, ttl } }, ...steps, LONG_CLEAN_UP);
+            await force(inner);
+            await until(() => job.read("cleaning"));
+            await force(lock);
+            await until(() => !job.runs("orphan"));
+            writeFileSync(job.path("go"), "");
+            assert.deepEqual([await status, job.read("cleaned")], ["failure", "yes"]);
+        });
+    }
+    test("a lock that is taken for cleaning up stops that work", async (t) => {
+        const { job, lock } = await newJob(t);
+        const again = { inputs: { lock, ttl }, condition: CLEAN_UP.condition };
+        const { status } = await begin(job, { inputs: { lock, ttl } }, DEPLOY, again, LONG_CLEAN_UP);
+        await force(lock);
+        await until(() => job.read("cleaning"));
+        await force(lock);
+        assert.deepEqual([await status, job.read("cleaned")], ["failure", ""]);
+    });
+    test("a step is ordinary if it and its composite action need success", async (t) => {
+        const { job } = await newJob(t);
+        await job.play({ run: "echo $PPID >worker" });
+        process.env["RUNNER_TRACKING_ID"] = `github_${randomUUID()}`;
+        const work = new Work(findProcess(process.pid) ?? assert.fail(), Number(job.read("worker")));
+        for (const { outer, inner, isOrdinary } of [
+            { outer: "(success() && (github.ref == 'main'))", isOrdinary: true },
+            { outer: "(success() || failure())", isOrdinary: false },
+            { outer: "success()", inner: "success()", isOrdinary: true },
+            { outer: "success()", inner: "always()", isOrdinary: false },
+            { outer: "failure()", inner: "success()", isOrdinary: false },
+        ]) {
+            job.trace("StepsRunner", `Evaluating: ${outer}`);
+            if (inner) job.trace("CompositeActionHandler", `Evaluating: ${inner}`);
+            assert.equal(work.isStepOrdinary(), isOrdinary, `${outer} ${inner}`);
+        }
+    });
+}
+
+/** The action may not signal the working process, and `sudo` is a script. */
+function otherUsers() {
+    const preload = `import fs from 'fs'; const { kill } = process;
+        process.kill = (pid, signal) => {
+            if (signal && pid === Number(fs.readFileSync('working', 'utf8'))) throw new Error('kill EPERM');
+            return kill(pid, signal);
+        };`;
+    for (const isAllowed of [true, false]) {
+        test(isAllowed ? "work under sudo is stopped" : "the post step warns if sudo refuses", async (t) => {
+            const { job, lock } = await newJob(t, { preload });
+            const sudo = `#!/bin/sh\necho "$*" >>asked; shift; ${isAllowed} && "$@"`;
+            writeFileSync(job.path("sudo"), sudo, { mode: 0o755 });
+            const { status } = await begin(job, { inputs: { lock, ttl } }, DEPLOY);
+            await force(lock);
+            assert.equal(await status, "failure");
+            if (isAllowed) await until(() => !job.runs("working"));
+            else await job.play({ run: "until grep -q user temp/*.log; do sleep 0.2; done", condition: "always" });
+            await job.post();
+            assert.equal(job.read("asked"), `-n kill -s KILL ${job.read("working")}`);
+            assert.equal(/::warning::.*cannot stop/.test(job.read("log")), !isAllowed);
+        });
+    }
+}
+
 /** Cuts the job off, and extends its lease without its knowledge.
  * @type {(job: Workflow, lock: string) => Promise<void>} */
 async function harmlessOutage(job, lock) {
     job.disconnect();
-    await admin.request("PATCH", `locks/${lock}`, { body: { owner: "7", ttl: "1h" } });
+    await ci.request("PATCH", `locks/${lock}`, { body: { owner: "7", ttl: "1h" } });
 }
 
 function modes() {
+    test("by default, the work gets all the time of a revocation", async (t) => {
+        const { job, lock } = await newJob(t);
+        const { status } = await begin(job, { inputs: { lock, ttl } }, DEPLOY);
+        const earliest = performance.now() + 11_000;
+        await revoke(lock, "11s");
+        assert.equal(await status, "failure");
+        assert.ok(performance.now() >= earliest);
+    });
     test("by default, a revocation stops the work, also if no server answers afterwards", async (t) => {
         const { job, lock } = await newJob(t);
         const { status } = await begin(job, { inputs: { lock, ttl } }, DEPLOY);
@@ -272,7 +368,7 @@ function modes() {
     test("a stopped job fails and does not release, although it ignores errors and cleans up", async (t) => {
         const { job, lock } = await newJob(t);
         const inputs = { lock, ttl, owner: "7", stop: "before-expiry" };
-        const { status } = await begin(job, { inputs }, { ...DEPLOY, continuesOnError: true }, { run: "rm temp/*" });
+        const { status } = await begin(job, { inputs }, TOLERANT, { run: "rm temp/*", condition: "always" });
         await harmlessOutage(job, lock);
         assert.equal(await status, "success");
         job.reconnect();
@@ -325,5 +421,6 @@ function endings() {
 }
 
 describe("a job that loses its lock", { concurrency: true, timeout: 240_000 }, () => {
-    for (const group of [modes, reach, neighbours, gaps, table, endings]) describe(group.name, group);
+    for (const group of [modes, laterSteps, otherUsers, reach, neighbours, gaps, table, endings])
+        describe(group.name, group);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { createConnection, createServer } from "node:net";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -23,6 +23,9 @@ import { FILE_COMMAND, INPUTS, pairs, pathOf, readPairs } from "./job.mjs";
 
 /** Runs each line as a child, and prints its exit code. At the end of its input it kills its own process group. */
 const WORKER = 'while IFS= read -r -d "" line; do (eval "$line") </dev/null >>log 2>&1; echo $?; done; kill -9 0';
+const WORKER_LOG = "Worker_20260101-000000-utc.log";
+/** As the worker logs them. */
+const CONDITIONS = { success: "success()", always: "always()", "unless-cancelled": "!cancelled()" };
 /** Notes its start. The first program of a job then works until its child ends. */
 const PROGRAM = `#!/bin/sh
 echo "\${0##*/}" >>begun
@@ -75,7 +78,8 @@ export class Workflow {
             writeFileSync(this.path(name), PROGRAM, { mode: 0o755 });
         const shell = this.path(isContainer ? "shim" : "Runner.Worker");
         symlinkSync("/bin/bash", shell);
-        this.#worker = spawn(shell, ["--norc", "-c", WORKER], { cwd: this.#folder, env: {}, detached: true });
+        const script = `exec 3>>${WORKER_LOG}; ${WORKER}`;
+        this.#worker = spawn(shell, ["--norc", "-c", script], { cwd: this.#folder, env: {}, detached: true });
         this.#codes = createInterface(this.#worker.stdout)[Symbol.asyncIterator]();
     }
 
@@ -127,6 +131,8 @@ export class Workflow {
             const isDue = condition
                 ? condition === "always" || this.#status !== "cancelled"
                 : this.#status === "success";
+            this.trace("StepsRunner", `Evaluating: ${CONDITIONS[condition ?? "success"]}`);
+            this.trace("StepsRunner", isDue ? "Starting the step." : "Skipping step due to condition evaluation.");
             if (!isDue) continue;
             if (run) await this.#step(["bash", "-ec", `${run}\n:`], {}, continuesOnError);
             else await this.#action({ ...INPUTS, "job-total": "1", ...inputs });
@@ -136,9 +142,16 @@ export class Workflow {
 
     /** Runs the post steps, and returns the job's status. */
     async post() {
+        this.trace("StepsRunner", "Evaluating: always()");
         for (const variables of this.#posts.splice(0))
             await this.#step([process.execPath, pathOf("post.mjs")], variables);
         return this.#status;
+    }
+
+    /** Writes to the worker's log (HostTraceListener.cs).
+     * @type {(source: string, message: string) => void} */
+    trace(source, message) {
+        appendFileSync(this.path(WORKER_LOG), `[2026-01-01 00:00:00Z INFO ${source}] ${message}\n`);
     }
 
     /** Only the first process of the step gets a signal. */
@@ -194,6 +207,7 @@ export class Workflow {
         const variables = Object.entries({
             ...own,
             ...this.#variables,
+            ...((own["INPUT_VERIFY"] || own["INPUT_RELEASE"]) && { INPUT_ENDPOINTS: "" }),
             ...pairs(this.read("variables"), /^(?<name>\w+)=(?<value>.*)/gm),
             "INPUT_JOB-STATUS": this.#status,
             GITHUB_OUTPUT: this.path(output),
