@@ -41,6 +41,7 @@ mod pending_request;
 mod request_tracking;
 mod retry_identity;
 mod session;
+mod turns;
 mod withdrawals;
 
 use configured_addresses::ConfiguredAddresses;
@@ -52,6 +53,7 @@ use link::Link;
 use nearest_server::NearestServer;
 use pending_request::{PendingRequest, RequestPurpose};
 use session::Session;
+use turns::Turns;
 use withdrawals::Withdrawals;
 
 pub use discovery::{Discovery, Members};
@@ -59,8 +61,8 @@ pub use latency_probe::LatencyProbe;
 pub use link::CONNECT_TIMEOUT;
 pub use request_tracking::VERDICT_TIMEOUT;
 
-/// The most calls that may wait for their answers. More are refused.
-pub const CALLS_MAX: usize = 2048;
+/// The most calls that may wait for their turns or answers. More are refused.
+pub const CALLS_MAX: usize = 64 << 10;
 /// The most grants that one client may hold. More are refused.
 pub const HELD_GRANTS_MAX: usize = 64 << 10;
 
@@ -427,6 +429,7 @@ pub struct Client {
     outgoing: BytesMut,
     pending: BTreeMap<RequestId, PendingRequest>,
     calls: BTreeMap<CallId, RequestId>,
+    turns: Turns,
     /// Numbers of the session's requests that have no answer (rule 38).
     unanswered: BTreeSet<RequestSeq>,
     next_seq: RequestSeq,
@@ -480,6 +483,7 @@ impl Client {
             outgoing: BytesMut::new(),
             pending: BTreeMap::new(),
             calls: BTreeMap::new(),
+            turns: Turns::default(),
             unanswered: BTreeSet::new(),
             next_seq: RequestSeq::new(1),
             abandoned: InDoubtRequests::default(),
@@ -529,6 +533,7 @@ impl Client {
             if core::mem::take(&mut self.may_send) {
                 self.send_unsent_requests();
             }
+            self.serve_queue();
             self.tick_server_move();
             if self.now < self.next_wake {
                 return;
@@ -549,7 +554,7 @@ impl Client {
     pub fn is_idle(&self) -> bool {
         let is_later =
             |pending: &PendingRequest| pending.first_sent.is_none() && pending.retry_at.is_some();
-        let mut all = self.pending.values();
+        let mut all = self.pending.values().chain(self.turns.urgent_requests());
         let may_open =
             |of: &PendingRequest| of.purpose == RequestPurpose::Open && of.may_have_applied();
         !all.any(|of| {

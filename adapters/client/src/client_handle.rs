@@ -29,7 +29,7 @@ use tenure_rt::sync::mpsc::error::TrySendError;
 use tenure_rt::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 /// How many guards of one client follow the events of their locks at the same time. Each takes one
-/// of the `CALLS_MAX` calls. The other guards learn of a loss with their next renewal.
+/// of the connection's open requests. The other guards learn of a loss with their next renewal.
 const GUARD_WATCHES_MAX: usize = 256;
 
 /// A client of the lock service. A clone is another handle of the same connection. When the last

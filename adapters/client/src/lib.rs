@@ -23,6 +23,9 @@
 //! are ready together leave in one write. The task is a thin shell around
 //! `tenure_core::client::Client`, which makes all decisions: retries at other servers, renewals,
 //! and until when a lock counts as held.
+//!
+//! In a burst, calls take turns, and renewals and releases go first. Beyond 65,536 calls at once,
+//! further ones fail with [`Failed::Busy`].
 
 mod client_handle;
 mod connection_task;

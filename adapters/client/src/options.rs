@@ -220,7 +220,7 @@ impl Options {
     }
 
     /// How long the client tries a call before it fails. The default is 30 s. The waiting time of a
-    /// claim is added.
+    /// claim is added, and so is the time until its turn while servers answer other calls.
     #[must_use]
     pub const fn patience(mut self, patience: Duration) -> Self {
         self.settings.patience = patience;

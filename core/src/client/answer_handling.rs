@@ -34,6 +34,11 @@ impl Client {
         let Some(pending) = self.pending.remove(&id) else {
             return; // a pong, or the answer to a request that was given up
         };
+        let is_postponed =
+            matches!(&reply, ServerMessage::Rejected(no) if is_retryable_code(no.code));
+        if matches!(pending.purpose, RequestPurpose::Call(_)) && !is_postponed {
+            self.turns.on_served(self.now);
+        }
         let seq = pending.seq();
         if let Some(claim) = pending.withdrawn_claim() {
             return self.on_withdrawal_reply(id, pending, claim, reply);
@@ -129,6 +134,10 @@ impl Client {
         let ticket = *ticket;
         if let Some(pending) = self.pending.get_mut(&id) {
             pending.is_queued = true;
+            if let RequestPurpose::Call(call) = pending.purpose {
+                self.turns.end(call);
+                self.turns.on_served(self.now);
+            }
             let first = pending.ticket.replace(ticket).is_none();
             if first && pending.purpose == RequestPurpose::Background && !pending.is_withdrawn {
                 let is_of_session = pending.seq().is_some();
@@ -380,6 +389,7 @@ impl Client {
     /// Ends a call with its result, once.
     pub(super) fn complete_call(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
         if self.calls.remove(&call).is_some() {
+            self.turns.end(call);
             self.out.push(Output::Answer { call, result });
         }
     }

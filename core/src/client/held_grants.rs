@@ -219,7 +219,7 @@ impl Client {
     /// Whether the client has given up a grant, and is about to end it with all its entries. A claim
     /// that was sent before may have entered it.
     fn is_grant_being_released(&self, fence: Fence) -> bool {
-        let mut requests = self.pending.values();
+        let mut requests = self.pending.values().chain(self.turns.urgent_requests());
         !self.grants.contains_key(&fence) && requests.any(|request| request.ends_grant(fence))
     }
 

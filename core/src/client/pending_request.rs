@@ -4,8 +4,8 @@ use super::{CallId, Failed, HeldGrant};
 use crate::base::ids::{Fence, RequestId, RequestSeq, SessionId, Slot, TicketId};
 use crate::base::limits::KEY_RETRY_MAX;
 use crate::base::time::HostTime;
-use crate::node::input::ClientRequest;
-use crate::protocol::command;
+use crate::node::input::{ClientRequest, Convert, Watch};
+use crate::protocol::command::{self, Acquire};
 use crate::protocol::lock_set::LockSet;
 use crate::wire::client::Rejection;
 use crate::wire::codes::{self, Outcome};
@@ -111,6 +111,19 @@ impl PendingRequest {
         if let ClientRequest::Acquire(acquire) = &mut self.request {
             let left_ms = u64::try_from(ends_at.since(now).as_millis()).unwrap_or(u64::MAX);
             acquire.wait_ms = acquire.wait_ms.min(left_ms.max(1));
+        }
+    }
+
+    /// Deducts time that has passed from the wait. A millisecond remains, so that a refusal is that
+    /// of a request that waited.
+    pub(super) fn shorten_wait(&mut self, passed: Duration) {
+        if let ClientRequest::Acquire(Acquire { wait_ms, .. })
+        | ClientRequest::Convert(Convert { wait_ms, .. })
+        | ClientRequest::Watch(Watch { wait_ms, .. }) = &mut self.request
+        {
+            self.options.wait = self.options.wait.saturating_sub(passed);
+            let left_ms = u64::try_from(self.options.wait.as_millis()).unwrap_or(u64::MAX);
+            *wait_ms = left_ms.max(1).min(*wait_ms);
         }
     }
 

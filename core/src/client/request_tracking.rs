@@ -56,14 +56,8 @@ impl Client {
         {
             hold.converting = Some(id);
         }
+        self.send_or_queue(id, pending);
         self.calls.insert(call, id);
-        self.schedule_wake(pending.deadline);
-        let claims = matches!(pending.request, ClientRequest::Acquire(_));
-        self.pending.insert(id, pending);
-        if claims {
-            self.reopen_session();
-        }
-        self.send_request(id);
         Ok(())
     }
 
@@ -196,6 +190,11 @@ impl Client {
         let Some(id) = self.calls.remove(&call) else {
             return;
         };
+        if self.dequeue(id) {
+            self.detach_caller(id);
+            return self.send_request(id); // only a release is still pending
+        }
+        self.turns.end(call);
         self.release_grant_of_call(call);
         self.detach_caller(id);
     }
@@ -330,7 +329,7 @@ impl Client {
     /// stood back before its first send, because it must follow the request that it waited for, also
     /// on the next connection. A claim that was sent keeps its id and its first time, since it may
     /// have been granted.
-    fn renumber_if_needed(&mut self, id: RequestId) -> RequestId {
+    pub(super) fn renumber_if_needed(&mut self, id: RequestId) -> RequestId {
         let again = |pending: &PendingRequest| {
             let renews = matches!(pending.request, ClientRequest::Renew { .. });
             let is_sent = pending.first_sent.is_some();
@@ -466,6 +465,7 @@ impl Client {
         let is_unsent = |of: &PendingRequest| {
             matches!(of.purpose, RequestPurpose::Call(_)) && !of.may_have_applied()
         };
+        self.dequeue_failing(is_unsent);
         let unsent = self.pending.iter().filter(|(_, of)| is_unsent(of));
         let unsent: Vec<(RequestId, RequestPurpose)> =
             unsent.map(|(id, of)| (*id, of.purpose)).collect();
@@ -515,7 +515,7 @@ impl Client {
     }
 
     /// Gives up a request that no server answered in time.
-    fn time_out_request(&mut self, id: RequestId) {
+    pub(super) fn time_out_request(&mut self, id: RequestId) {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
@@ -560,7 +560,8 @@ impl Client {
                 .find(|of| of.purpose == RequestPurpose::Open)
         };
         let pending = self.pending.get(&id);
-        let waits_for_session = pending.is_some_and(|of| of.first_sent.is_none());
+        let lacks_session = self.settings.session.is_some() && self.session.open.is_none();
+        let waits_for_session = lacks_session && pending.is_some_and(|of| of.first_sent.is_none());
         let reason = if waits_for_session { opening() } else { None };
         reason
             .or(pending)

@@ -101,6 +101,7 @@ impl Client {
     /// Ends all calls that were made in a session that is gone.
     pub(super) fn fail_session_calls(&mut self, session: SessionId) {
         let of_session = |pending: &PendingRequest| pending.session() == Some(session);
+        self.dequeue_failing(of_session);
         let failed = self
             .pending
             .extract_if(.., |_, pending| of_session(pending));

@@ -29,6 +29,7 @@ mod reenter;
 mod resume;
 mod retries;
 mod revoked;
+mod turns;
 mod withdrawals;
 
 fn config() -> Config {
