@@ -331,7 +331,7 @@ impl Operation {
             Level::FIRST
         };
         of_values.max(schema!(since [match self] {
-            Self::Acquire(claim) => claim.level_of_options(),
+            Self::Acquire(claim) => claim.level_of_options().max(claim.parts.level_of_worker_selector()),
             Self::Configure(Configure { change: Change::Group(change), .. }) => change.required_level(),
             Self::Configure(configure) if configure.change.names_backup_right() => Level::VERSION_0_3,
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,

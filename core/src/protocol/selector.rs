@@ -2,27 +2,31 @@
 //!
 //! ```text
 //! selector = all  ( "or" all )*
-//! all      = term ( "and" term )*
+//! all      = factor ( "and" factor )*
+//! factor   = [ "not" ] term
 //! term     = "(" selector ")"
 //!          | name compare value      shard >= 5u8     the pair has the value's type, and compares so
+//!          | name order version      os >= 13.2       the value is a version, and compares so
 //!          | name "=" "any"          env = any        the pair exists
 //!          | name ":" type           shard:u8         the pair has this type
 //!          | name ":" type ".." type shard:u8..u64    the pair has one of these types, in their order
 //!          | "_pairs" compare number _pairs <= 3      the number of pairs, without reserved ones
-//! compare  = "=" "!=" "<" "<=" ">" ">="
+//! compare  = "=" "!=" order
+//! order    = "<" "<=" ">" ">="
 //! ```
 //! Values and names are written as in a key's text, and `_path` is the name of a path. `and` binds
 //! more tightly than `or`. For a value of another type, `!=` is the only comparison that holds. For
 //! a missing pair none holds, not even `!=`.
 //!
-//! There is no `not`. Every comparison has its opposite, and for missing pairs people would often
-//! misjudge what `not` means.
+//! So `not a=1u8` matches a key without the pair, and `a!=1u8` does not. Before a comparison or a
+//! colon, `not` is the name of a pair.
 //!
 //! The selectors of workers are in the log. So a change of the grammar or its meaning needs a level.
 //! What people may type beyond this grammar is therefore rewritten into it
 //! (`protocol/selector/normalize.rs`): plain values, `,` for `and`, `==`, keywords in any case, and
 //! pairs in braces or JSON.
 
+use crate::base::feature_level::Level;
 use crate::base::limits::{
     ORDER_NAMES_MAX, SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX,
 };
@@ -34,9 +38,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::fmt;
+use version::Version;
 
 mod normalize;
 pub(crate) mod parse;
+mod version;
 
 /// A condition on a key. `Display` writes the text that it was parsed from, in the exact grammar.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -94,6 +100,12 @@ pub enum SelectorError {
 enum SelectorExpr {
     Any(Vec<SelectorExpr>),
     All(Vec<SelectorExpr>),
+    Not(Box<SelectorExpr>),
+    Version {
+        name: Box<[u8]>,
+        compare: Comparison,
+        version: Version,
+    },
     Pair {
         pair: Operand,
         compare: Comparison,
@@ -161,12 +173,19 @@ impl Selector {
         Ok(Self { text, expr: node })
     }
 
+    /// The level from which all servers can read the selector.
+    pub fn level(&self) -> Level {
+        self.expr.level()
+    }
+
     /// The text of a selector that matches if both do.
     pub fn both_as_text(&self, other: &Self) -> String {
         // Parentheses around each would soon be nested too deeply.
         let operand = |selector: &Self| match *selector.expr {
             SelectorExpr::Any(_) => format!("({selector})"),
             SelectorExpr::All(_)
+            | SelectorExpr::Not(_)
+            | SelectorExpr::Version { .. }
             | SelectorExpr::Pair { .. }
             | SelectorExpr::Types { .. }
             | SelectorExpr::Count { .. } => format!("{selector}"),
@@ -180,7 +199,7 @@ impl Selector {
         self.expr.matches(key)
     }
 
-    /// The pairs that every matching key has: those of the equalities outside of any `or`.
+    /// The pairs that every matching key has: those of the equalities outside of any `or` or `not`.
     pub(crate) fn required_pairs(&self) -> Vec<RawPair<'_>> {
         self.expr.required_pairs()
     }
@@ -197,6 +216,16 @@ impl Selector {
 }
 
 impl SelectorExpr {
+    fn level(&self) -> Level {
+        match self {
+            Self::Any(nodes) | Self::All(nodes) => {
+                nodes.iter().map(Self::level).fold(Level::FIRST, Level::max)
+            }
+            Self::Not(_) | Self::Version { .. } => Level::VERSION_0_5,
+            Self::Pair { .. } | Self::Types { .. } | Self::Count { .. } => Level::FIRST,
+        }
+    }
+
     fn required_pairs(&self) -> Vec<RawPair<'_>> {
         match self {
             Self::All(nodes) => nodes.iter().flat_map(Self::required_pairs).collect(),
@@ -208,26 +237,32 @@ impl SelectorExpr {
                 tag: pair.tag,
                 value: &pair.value
             }],
-            Self::Any(_) | Self::Pair { .. } | Self::Types { .. } | Self::Count { .. } => {
-                Vec::new()
-            }
+            Self::Any(_)
+            | Self::Not(_)
+            | Self::Version { .. }
+            | Self::Pair { .. }
+            | Self::Types { .. }
+            | Self::Count { .. } => Vec::new(),
         }
     }
 
     fn term_count(&self) -> usize {
         match self {
             Self::Any(nodes) | Self::All(nodes) => nodes.iter().map(Self::term_count).sum(),
-            Self::Pair { .. } | Self::Types { .. } | Self::Count { .. } => 1,
+            Self::Not(node) => node.term_count(),
+            Self::Version { .. } | Self::Pair { .. } | Self::Types { .. } | Self::Count { .. } => 1,
         }
     }
 
     fn has_reserved_name(&self) -> bool {
         match self {
             Self::Any(nodes) | Self::All(nodes) => nodes.iter().any(Self::has_reserved_name),
+            Self::Not(node) => node.has_reserved_name(),
             Self::Pair {
                 pair: Operand { name, .. },
                 ..
             }
+            | Self::Version { name, .. }
             | Self::Types { name, .. } => name.starts_with(b"_") && !is_standalone_name(name),
             Self::Count { .. } => false,
         }
@@ -237,6 +272,14 @@ impl SelectorExpr {
         match self {
             Self::Any(nodes) => nodes.iter().any(|node| node.matches(key)),
             Self::All(nodes) => nodes.iter().all(|node| node.matches(key)),
+            Self::Not(node) => !node.matches(key),
+            Self::Version {
+                name,
+                compare,
+                version,
+            } => RawPair::find(key, name)
+                .and_then(|found| version.order_of(found))
+                .is_some_and(|order| compare.is_satisfied_by(order)),
             Self::Pair { pair, compare } => {
                 let found = RawPair::find(key, &pair.name);
                 found.is_some_and(|found| pair.is_met_by(&found, *compare))

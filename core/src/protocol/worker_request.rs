@@ -1,5 +1,6 @@
 //! What a worker asks for, and its form as the key of a lock.
 
+use crate::base::feature_level::Level;
 use crate::base::lock_name_pairs::RawPair;
 use crate::protocol::command::Mode;
 use crate::protocol::key::{
@@ -68,6 +69,13 @@ impl LockSet {
     /// Whether this is a claim for an item of a work queue.
     pub fn is_for_item(&self) -> bool {
         self.first().key.kind() == KeyKind::Workers
+    }
+
+    /// The level from which all servers can read the selector of a claim for an item.
+    pub(crate) fn level_of_worker_selector(&self) -> Level {
+        let key = self.is_for_item().then(|| &self.first().key);
+        let selector = key.and_then(|key| WorkerRequest::from_key(key)?.selector);
+        selector.map_or(Level::FIRST, |selector| selector.level())
     }
 }
 

@@ -201,7 +201,7 @@ fn wrong_arguments_get_a_message_that_shows_the_right_ones() {
         ("push jobs --attempts 0", "or none"),
         ("push jobs --data @/dev/zero", "16 KiB"),
         ("push jobs --data @missing", "--data @missing"),
-        ("work jobs --selector a>5 -- true", "such as 5u32"),
+        ("work jobs --selector a>5GB -- true", "such as 5u32"),
         ("work jobs --ttl none -- true", "needs a time"),
         ("work jobs", "tenure work deploys --"),
         ("items --failed", "<QUEUE>"),

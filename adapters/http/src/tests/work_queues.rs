@@ -360,7 +360,7 @@ fn a_slip_about_queues_is_named() {
             (ITEMS, "retry=true", "retry"),
             (ITEMS, "delay=366d", "delay"),
             (TAKE, "order=newest", "order"),
-            (TAKE, "selector=size>5", "selector"),
+            (TAKE, "selector=size>5GB", "selector"),
             ("/v1/queues/a%20b/items", "", "queue"),
             ("/v1/queues/a%20b:take", "", "queue"),
             ("/v1/queues/q/items/x:retry", "", "item"),

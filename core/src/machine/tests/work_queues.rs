@@ -546,3 +546,17 @@ fn a_snapshot_with_a_wrong_byte_is_refused_or_is_a_possible_state() {
         snapshots::restore_forged(&changed);
     }
 }
+
+#[test]
+fn workers_select_by_negations_and_versions() {
+    let mut world = World::new();
+    world.push_all(&["a1", "b1", "31", "71"]);
+    for (selector, data) in [
+        ("not name=a", "b1"),
+        ("name>3.0", "71"),
+        ("not name<10", "a1"),
+    ] {
+        let grant = world.granted(RetryIdentity::None, wait(selector));
+        assert_eq!(world.data_of(&grant), data, "{selector}");
+    }
+}

@@ -101,7 +101,7 @@ fn a_likely_mistake_never_becomes_text() {
     }
     assert!(Group::from_text("title=my job").is_err());
     for wrong in [
-        "size>=5",
+        "size>=-5",
         "size>9GB",
         "v<v1.9",
         "a=ANY",

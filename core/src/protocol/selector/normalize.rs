@@ -1,8 +1,8 @@
 //! Rewrites a selector as people type it into the exact grammar: `env=prod,kind==web` becomes
 //! `env="prod" and kind="web"`.
 
-use super::parse::{error_at_offset, is_unquoted_char, parse_name};
-use super::{Selector, SelectorError};
+use super::parse::{error_at_offset, follows_name, is_unquoted_char, parse_name};
+use super::{Selector, SelectorError, Version};
 use crate::protocol::key::{
     COUNT_NAME, KeyTextReader, Quoted, Value, parse_pair_list, write_value,
 };
@@ -41,6 +41,10 @@ fn format_name(name: &str) -> String {
     }
 }
 
+fn is_name_char(letter: char) -> bool {
+    is_unquoted_char(letter) || letter.is_alphanumeric()
+}
+
 /// Copies the words of a selector. It leaves syntax errors in place, for the parser to describe.
 struct SelectorRewriter<'a> {
     text: &'a str,
@@ -55,6 +59,9 @@ impl SelectorRewriter<'_> {
         self.replace_if_next("\u{feff}", "");
         loop {
             self.copy_while(|letter| letter == '(' || letter.is_whitespace());
+            if self.rewrite_negation() {
+                continue;
+            }
             self.rewrite_term()?;
             self.copy_while(|letter| letter == ')' || letter.is_whitespace());
             if !self.rewrite_conjunction() {
@@ -64,9 +71,17 @@ impl SelectorRewriter<'_> {
         }
     }
 
+    /// Takes the keyword `not`, if it comes next.
+    fn rewrite_negation(&mut self) -> bool {
+        let mut ahead = self.reader.clone();
+        let word = ahead.read_word(is_name_char, "").unwrap_or_default();
+        word.eq_ignore_ascii_case("not")
+            && !follows_name(ahead.rest())
+            && self.replace_if_next(word, "not")
+    }
+
     fn rewrite_term(&mut self) -> Result<(), SelectorError> {
-        let is_letter = |letter: char| is_unquoted_char(letter) || letter.is_alphanumeric();
-        let name = match self.reader.read_word(is_letter, "") {
+        let name = match self.reader.read_word(is_name_char, "") {
             Ok(word) => word.into(),
             Err(_) => parse_name(&mut self.reader)?,
         };
@@ -104,14 +119,14 @@ impl SelectorRewriter<'_> {
             .get(offset..self.reader.offset())
             .unwrap_or_default();
         let wrong = |expected| Err(SelectorError::Text { offset, expected });
-        if is_exact || word == "any" {
+        if is_exact || word == "any" || is_order && Version::parse(word).is_some() {
             self.copy_from(offset);
         } else if word.eq_ignore_ascii_case("any") {
             return wrong("any in lower case for every value, or text in double quotes");
         } else if is_order && !word.starts_with(['"', '\'']) && word.contains(char::is_numeric) {
             // As text, 10GB would be less than 9GB.
             return wrong(
-                "a number with its type, such as 5u32, or text in double quotes, which is compared letter by letter",
+                "a version, such as 13.2, a number with its type, such as 5u32, or text in double quotes, which is compared letter by letter",
             );
         } else {
             self.push(&format!("{}", fmt::from_fn(|f| write_value(&value, f))));

@@ -1,11 +1,12 @@
 //! Parses selectors.
 
-use super::{Comparison, Operand, SelectorError, SelectorExpr};
+use super::{Comparison, Operand, SelectorError, SelectorExpr, Version};
 use crate::base::limits::{SELECTOR_BYTES_MAX, SELECTOR_DEPTH_MAX, SELECTOR_TERMS_MAX};
 use crate::base::lock_name_pairs::RawPair;
 use crate::protocol::key::{
     COUNT_NAME, KeyError, KeyTextReader, PAIR_PREFIX, encode_pair, escape_name, type_tag,
 };
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -42,6 +43,11 @@ pub(super) const fn is_unquoted_char(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.' | '/')
 }
 
+/// Whether the word before this text is the name of a pair, even if it is spelled like a keyword.
+pub(super) fn follows_name(rest: &str) -> bool {
+    rest.trim_start().starts_with(['=', '!', '<', '>', ':'])
+}
+
 struct SelectorParser<'a> {
     reader: KeyTextReader<'a>,
     terms: usize,
@@ -62,9 +68,9 @@ impl SelectorParser<'_> {
     }
 
     fn parse_and(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
-        let mut nodes = Vec::from([self.parse_term(depth)?]);
+        let mut nodes = Vec::from([self.parse_factor(depth)?]);
         while self.skip_keyword("and") {
-            nodes.push(self.parse_term(depth)?);
+            nodes.push(self.parse_factor(depth)?);
         }
         Ok(single_or_list(nodes, SelectorExpr::All))
     }
@@ -79,6 +85,16 @@ impl SelectorParser<'_> {
             .next()
             == Some(word);
         is_it && self.reader.skip_if_next(word)
+    }
+
+    /// A term has at most one `not`, so the bound on parentheses also bounds the depth of negations.
+    fn parse_factor(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
+        let start = self.reader.clone();
+        if self.skip_keyword("not") && !follows_name(self.reader.rest()) {
+            return Ok(SelectorExpr::Not(Box::new(self.parse_term(depth)?)));
+        }
+        self.reader = start;
+        self.parse_term(depth)
     }
 
     fn parse_term(&mut self, depth: usize) -> ParseResult<SelectorExpr> {
@@ -126,6 +142,15 @@ impl SelectorParser<'_> {
             let name = escape_name(name).into();
             return Ok(SelectorExpr::Types { name, bounds: None });
         }
+        let is_order = !matches!(compare, Comparison::Equal | Comparison::NotEqual);
+        if is_order && let Some(version) = self.read_version() {
+            let name = escape_name(name).into();
+            return Ok(SelectorExpr::Version {
+                name,
+                compare,
+                version,
+            });
+        }
         let offset = self.reader.offset();
         let value = self
             .reader
@@ -140,6 +165,13 @@ impl SelectorParser<'_> {
         });
         let pair = pair.last().ok_or(self.syntax_error("a pair"))?;
         Ok(SelectorExpr::Pair { pair, compare })
+    }
+
+    /// Takes a version if one comes next.
+    fn read_version(&mut self) -> Option<Version> {
+        let is_end = |letter: char| letter == ')' || letter.is_whitespace();
+        let word = self.reader.rest().split(is_end).next()?;
+        Version::parse(word).filter(|_| self.reader.skip_if_next(word))
     }
 
     fn parse_type_condition(&mut self, name: &str) -> ParseResult<SelectorExpr> {

@@ -1,5 +1,8 @@
 use super::*;
+use crate::protocol::command::{Acquire, Lifetime, Operation};
 use crate::protocol::key::{Key, Value, type_tag};
+use crate::protocol::lock_set::LockSet;
+use crate::protocol::worker_request::ChannelOrder;
 use alloc::format;
 use alloc::string::{String, ToString};
 use proptest::prelude::*;
@@ -140,12 +143,109 @@ fn limits_are_refusals() {
     assert_eq!(Selector::parse(&"x".repeat(len)), too_long);
 }
 
+#[test]
+fn not_negates_one_term_and_includes_missing_pairs() {
+    for (condition, expected) in [
+        ("not loaner=yes", true),
+        ("loaner!=yes", false),
+        ("not a=1", false),
+        ("not a=1 or b=2", true),
+        ("not a=9 and b=9", false),
+        ("not (a=9 or b=2)", false),
+        ("not (not a=1)", true),
+        ("not os>=13", true),
+    ] {
+        assert_eq!(matches(condition, "{a=1, b=2}"), expected, "{condition}");
+    }
+    let negated = selector("a=1 and not (b=2 and _queue=q)");
+    assert_eq!(negated.required_pairs(), [RawPair::from_text("a", b"1")]);
+    assert_eq!(negated.term_count(), 3);
+    assert!(negated.has_reserved_name());
+}
+
+#[test]
+fn negations_have_a_bounded_depth() {
+    let deep = |depth| format!("{}a=1", "not(".repeat(depth)) + &")".repeat(depth);
+    assert!(Selector::parse(&deep(SELECTOR_DEPTH_MAX)).is_ok());
+    let too_deep = Selector::parse(&deep(SELECTOR_DEPTH_MAX + 1));
+    assert!(matches!(too_deep, Err(SelectorError::TooDeep { .. })));
+    assert!(Selector::parse(&format!("{}a=1", "not ".repeat(1_000))).is_err());
+}
+
+#[test]
+fn versions_are_compared_number_by_number() {
+    let ascending: [&[&str]; 8] = [
+        &["-1i8"],
+        &["0", "0.0", "0u8"],
+        &["9", "9u16", "9i16", "9u32", "9i32"],
+        &["13", "13.0", "013.0.0", "13u64", "13i64"],
+        &["13.0.1"],
+        &["13.2", "13.02"],
+        &["13.10"],
+        &["18446744073709551615", "18446744073709551615u64"],
+    ];
+    let ranks = ascending.iter().enumerate();
+    let values = ranks.flat_map(|(rank, equal)| equal.iter().map(move |value| (rank, value)));
+    for (bound_rank, bound) in values.clone().filter(|(_, it)| !it.contains(['u', 'i'])) {
+        for (rank, value) in values.clone() {
+            for sign in ["<", "<=", ">", ">="] {
+                let found = matches(&format!("os{sign}{bound}"), &format!("{{os={value}}}"));
+                let expected = compare_by_sign(sign, &rank, &bound_rank);
+                assert_eq!(found, expected, "{value} {sign} {bound}");
+            }
+        }
+    }
+    assert!(!matches("os=13", "{os=13.0}"), "equality compares text");
+}
+
+#[test]
+fn other_values_are_not_versions() {
+    let is_version = |value| matches("os<13 or os>=13", &format!("{{os={value}}}"));
+    let long = format!("{}1", "1.".repeat(32));
+    let huge = "18446744073709551616";
+    for value in [
+        "v13", "14.x", "13.", ".5", "1..2", "+1", "-1", "1e3", huge, &long,
+    ] {
+        assert!(!is_version(value), "{value}");
+        assert!(Selector::parse(&format!("os>{value}")).is_err(), "{value}");
+    }
+    for value in ["13f32", "13.2f64", "0x3133", r#""""#] {
+        assert!(!is_version(value), "{value}");
+    }
+}
+
+#[test]
+fn only_negations_and_versions_need_level_6() {
+    const OLD: Level = Level::FIRST;
+    const NEW: Level = Level::VERSION_0_5;
+    for (typed, exact, level) in [
+        ("not=1", r#"not="1""#, OLD),
+        ("NOT != 1,not :u8", r#"NOT != "1" and not :u8"#, OLD),
+        ("not<a,not>1u8", r#"not<"a" and not>1u8"#, OLD),
+        ("note=not,noté=1", r#"note="not" and "noté"="1""#, OLD),
+        ("os=13 or os!=13.2", r#"os="13" or os!="13.2""#, OLD),
+        ("os>'13',os<1.5f64", r#"os>"13" and os<1.5f64"#, OLD),
+        ("not not=1", r#"not not="1""#, NEW),
+        ("a=b,NOT(Not c=d)", r#"a="b" and not(not c="d")"#, NEW),
+        ("os>=13,(os < 13.10)", "os>=13 and (os < 13.10)", NEW),
+        ("a=b or not>1", r#"a="b" or not>1"#, NEW),
+    ] {
+        let parsed = selector(typed);
+        assert_eq!(Selector::parse_exact(exact).as_ref(), Ok(&parsed));
+        assert_eq!(parsed.level(), level, "{typed}");
+        let parts = LockSet::next_item("q", Some(&parsed), ChannelOrder::Oldest).unwrap();
+        let claim = Operation::Acquire(Acquire::of(parts, Lifetime::Static));
+        assert_eq!(claim.required_level(), level.max(Level::IN_TIME), "{typed}");
+    }
+}
+
 /// A condition, its text, and what it should say of a set of pairs.
 #[derive(Clone, Debug)]
 enum NaiveCondition {
     Compare(String, &'static str, Value),
     Types(String, &'static str, &'static str),
     Pairs(&'static str, usize),
+    Not(Box<NaiveCondition>),
     Any(Vec<NaiveCondition>),
     All(Vec<NaiveCondition>),
 }
@@ -198,6 +298,7 @@ impl NaiveCondition {
             }
             Self::Types(name, from, to) => format!("{name}:{from}..{to}"),
             Self::Pairs(sign, count) => format!("_pairs {sign} {count}"),
+            Self::Not(node) => format!("(not {})", node.text()),
             Self::Any(nodes) => list(nodes, " or "),
             Self::All(nodes) => list(nodes, " and "),
         }
@@ -214,6 +315,7 @@ impl NaiveCondition {
                 (tag(from)..=tag(to)).contains(&tag(kind(found)))
             }),
             Self::Pairs(sign, count) => compare_by_sign(sign, &pairs.len(), count),
+            Self::Not(node) => !node.evaluate(pairs),
             Self::Any(nodes) => nodes.iter().any(|node| node.evaluate(pairs)),
             Self::All(nodes) => nodes.iter().all(|node| node.evaluate(pairs)),
         }
@@ -243,8 +345,9 @@ fn condition() -> impl Strategy<Value = NaiveCondition> {
         1 => (sign(), 0..4usize).prop_map(|(sign, count)| NaiveCondition::Pairs(sign, count)),
     ];
     leaf.prop_recursive(3, 12, 3, |inner| {
-        let some = prop::collection::vec(inner, 1..4);
+        let some = prop::collection::vec(inner.clone(), 1..4);
         prop_oneof![
+            inner.prop_map(|node| NaiveCondition::Not(Box::new(node))),
             some.clone().prop_map(NaiveCondition::Any),
             some.prop_map(NaiveCondition::All)
         ]
@@ -264,10 +367,12 @@ proptest! {
         let selector = selector(&text);
         prop_assert_eq!(selector.to_string(), text);
         prop_assert_eq!(selector.matches(key.as_bytes()), condition.evaluate(&key.pairs()));
+        let has_required = selector.required_pairs().iter().all(|pair| pair.is_in_key(key.as_bytes()));
+        prop_assert!(has_required || !selector.matches(key.as_bytes()));
     }
 
     #[test]
-    fn no_text_is_too_odd(text in "\\PC{0,40}", more in "[ab()=!<>:. \"orn_0-9u8]{0,40}") {
+    fn no_text_is_too_odd(text in "\\PC{0,40}", more in "[ab()=!<>:. \"ornt_0-9u8]{0,40}") {
         drop(Selector::parse(&text));
         drop(Selector::parse(&more));
     }
