@@ -54,7 +54,7 @@ fn release(world: &mut World) -> CallId {
 fn a_burst_finishes_although_it_outlasts_the_patience() {
     let mut world = World::without_session();
     claim_many(&mut world, 15_000);
-    while !world.requests.is_empty() {
+    for _ in 0..15_000_usize.div_ceil(TURNS) {
         assert!(world.client.pending.len() <= TURNS, "scans stay short");
         world.advance(5_000);
         for incoming in core::mem::take(&mut world.requests) {
