@@ -141,16 +141,19 @@ final class Claim {
 
     private Lease acquire(Target target, String subject) throws InterruptedException {
         String withdrawal = "the withdrawal of a claim for " + subject;
+        boolean isWithdrawn = false;
         while (true) {
             long waitsUntil = Math.min(waitEnds, Time.now() + MAX_DURATION);
             Request request = new Request(Request.Kind.CLAIM, "POST", target).withBody(body);
-            // The JVM may halt at any moment of the grace, which must leave no ticket behind.
-            boolean polls = wait > 0 && isInGrace();
+            // A claim that the shutdown hook has withdrawn stays out of the queue until the claims resume.
+            boolean polls = isWithdrawn && isInGrace();
             request.withGrace(this::isInGrace).withWaitUntil(wait > 0 && !polls ? waitsUntil : 0);
             try {
                 return acquireOnce(bounded(request), withdrawal);
             } catch (TenureException failure) {
-                if (polls && failure.hasCode("held", "limited") || failure.hasCode("closed") && isInGrace()) {
+                isWithdrawn |= failure.hasCode("closed");
+                if (polls && failure.hasCode("held", "limited")
+                    || failure.hasCode("closed", "wait-timeout") && isInGrace()) {
                     pauseInGrace();
                     continue;
                 }

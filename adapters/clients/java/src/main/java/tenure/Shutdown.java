@@ -60,6 +60,7 @@ final class Shutdown {
         services.transport().suspendWaits();
         try {
             services.leases().awaitEnds();
+            services.transport().endExemption();
             report(services.cleanups().awaitAll(Time.now() + CLEANUP_WAIT), true);
         } finally {
             services.transport().resumeWaitsAfter(HALT_WAIT);

@@ -105,6 +105,28 @@ class ShutdownTest extends ServerFixture {
     }
 
     @Test
+    void aClaimDuringTheGraceKeepsItsPositionInTheQueue() throws Exception {
+        for (String ending : List.of("close", "exit")) {
+            HeldLock other = client().lock(name, LONG);
+            Process program = start(Queuer.class, port(), ending, "PT1H");
+            awaitWaiters(1);
+            Task<HeldLock> later = new Task<>(() -> client().lock(name, LONG));
+            awaitWaiters(2);
+            other.release();
+            assertEquals("finished", program.inputReader().readLine());
+            later.get().release();
+            program.waitFor();
+        }
+    }
+
+    @Test
+    void theEndOfTheGraceOfTheHookLeavesNoTicket() throws Exception {
+        client().lock(name, LONG);
+        assertEquals(0, start(Queuer.class, port(), "exit", "PT1S").waitFor());
+        assertEquals(0, view().number("waiting"));
+    }
+
+    @Test
     void closeLeavesTheLocksThatAreMeantToOutliveIt() throws Exception {
         for (LockOptions options : List.of(LONG.owner("ann"), LONG.withoutRenewal(), LONG.withoutTtl())) {
             Client client = client();
@@ -163,11 +185,13 @@ class ShutdownTest extends ServerFixture {
         assertTrue(isFree());
     }
 
-    private Process start(Class<?> main, int port) throws IOException {
+    private Process start(Class<?> main, int port, String... more) throws IOException {
         String java = Path.of(System.getProperty("java.home"), "bin", "java").toString();
         String classes = System.getProperty("java.class.path");
         String quick = "-XX:TieredStopAtLevel=1";
-        Process program = new ProcessBuilder(java, quick, "-cp", classes, main.getName(), "" + port, name).start();
+        ProcessBuilder builder = new ProcessBuilder(java, quick, "-cp", classes, main.getName(), "" + port, name);
+        builder.command().addAll(List.of(more));
+        Process program = builder.start();
         closeLater(program::destroyForcibly);
         return program;
     }
@@ -235,6 +259,22 @@ class ShutdownTest extends ServerFixture {
         public static void main(String[] arguments) throws InterruptedException {
             Client client = builder(Integer.parseInt(arguments[0])).closeGrace(Duration.ofHours(1)).build();
             HeldLock own = client.lock(arguments[1] + "/own", LONG);
+            client.lock(arguments[1], LONG).release();
+            System.out.println("finished");
+            own.release();
+        }
+    }
+
+    /** Claims a second lock after its grace has begun. */
+    static final class Queuer {
+        private Queuer() { }
+
+        public static void main(String[] arguments) throws Exception {
+            Client client = builder(Integer.parseInt(arguments[0])).closeGrace(Duration.parse(arguments[3])).build();
+            HeldLock own = client.lock(arguments[1] + "/own", LONG);
+            new Thread(arguments[2].equals("close") ? client::close : () -> System.exit(0)).start();
+            LockOptions brief = LONG.maxWait(Duration.ofMillis(10));
+            until(() -> new Task<>(() -> client.take(arguments[1], brief)).failure() instanceof ClientClosedException);
             client.lock(arguments[1], LONG).release();
             System.out.println("finished");
             own.release();

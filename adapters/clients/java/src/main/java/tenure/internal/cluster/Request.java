@@ -199,6 +199,10 @@ public final class Request {
         return target;
     }
 
+    long created() {
+        return created;
+    }
+
     long waitsUntil() {
         return waitsUntil;
     }

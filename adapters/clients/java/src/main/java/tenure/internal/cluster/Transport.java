@@ -30,6 +30,8 @@ public final class Transport {
     private final AtomicLong rawIndex = new AtomicLong();
     private volatile long latency;
     private volatile CompletableFuture<Void> resumption = CompletableFuture.completedFuture(null);
+    /** While claims are suspended, those that running work has begun since this time may still wait. */
+    private volatile long exemptSince = Time.FOREVER;
     private volatile boolean refusesWaits;
     private volatile boolean isClosed;
 
@@ -85,7 +87,14 @@ public final class Transport {
 
     /** Ends the attempts of all waiting claims, and refuses further ones until {@link #resumeWaitsAfter}. */
     public void suspendWaits() {
+        exemptSince = Time.now();
         resumption = new CompletableFuture<>();
+        calls.forEach(Call::wake);
+    }
+
+    /** Also suspends the claims that running work has begun since {@link #suspendWaits}. */
+    public void endExemption() {
+        exemptSince = Time.FOREVER;
         calls.forEach(Call::wake);
     }
 
@@ -115,7 +124,9 @@ public final class Transport {
 
     boolean isClosedFor(Request request) {
         boolean isWait = request.is(Request.Kind.CLAIM) && !request.isInGrace() || request.is(Request.Kind.POLL);
-        return isClosed || refusesWaits && isWait || request.isWaitingClaim() && !resumption.isDone();
+        boolean isSuspended = request.isWaitingClaim() && !resumption.isDone()
+            && !(request.created() >= exemptSince && request.isInGrace());
+        return isClosed || refusesWaits && isWait || isSuspended;
     }
 
     Context context() {
