@@ -107,7 +107,7 @@ async def the_worker_survives_a_lost_item_and_ends_at_a_signal(s: Scene) -> None
     await until(shop.is_empty)
     await until(shop.tickets)
     await ends_at(signal.SIGINT, worker)
-    assert not await shop.tickets()
+    assert not await shop.tickets(), worker.errors
 
     mails = [f"mail-{number}" for number in range(20)]
     for mail in mails:

@@ -7,7 +7,7 @@ from api import until
 from network import Network
 from scene import LONG, Scene, refused, safe
 
-from .rules import http_only, plain_only, slow
+from .rules import heavy, http_only, plain_only
 
 CLAIMS, CLAIMS_AT_ONCE = 1000, 50
 # One request at a time, with a pause of at least 0.25 s after each round of three servers, makes 12
@@ -24,7 +24,7 @@ async def traffic(network: Network, seconds: float) -> float:
     return (network.accepted + len(network.sent) - before) / (time.monotonic() - began)
 
 
-@slow
+@heavy
 @plain_only
 async def claims_that_are_cancelled_in_an_outage_cause_few_attempts_and_no_grant(s: Scene) -> None:
     cluster = await s.own_cluster(3)
