@@ -229,3 +229,11 @@ test("a runtime that only imitates sockets, as Bun 1.3 does, sends no key", asyn
     https.request = (options) => request(options.authority ? { ...options, agent: undefined, createConnection } : options);`;
     assert.match(await pushAfter(t, setup), /^(.*cannot check.*TENURE_CA.*\n){2}$/);
 });
+
+test("an agent that replaces the client's own and checks nothing gets no key", async (t) => {
+    const setup = `import https from "node:https";
+    const { request } = https;
+    const agent = new https.Agent({ rejectUnauthorized: false });
+    https.request = (options) => request(options.authority ? { ...options, agent } : options);`;
+    assert.match(await pushAfter(t, setup), /^(.*cannot check.*TENURE_CA.*\n){2}$/);
+});

@@ -1,10 +1,9 @@
 import * as http from "node:http";
 import * as https from "node:https";
-import { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
-import { type Route, connectionFor, whenReady } from "./pool.js";
+import { type Route, connectionFor, skipsCheck, whenReady } from "./pool.js";
 
 /** The codes with which OpenSSL and Node.js refuse a certificate. */
 const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
@@ -71,9 +70,10 @@ export class Exchange {
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
-            // Bun 1.3 only imitates a socket, and connects without the agent that makes the check.
-            if (route.authority && !(socket instanceof Socket))
-                return request.emit("error", new Untrusted(CANNOT_CHECK));
+            if (route.authority && skipsCheck(socket)) {
+                request.emit("error", new Untrusted(CANNOT_CHECK));
+                return request.destroy();
+            }
             if (background) socket.unref();
             whenReady(socket, () => {
                 isTrusted = true;

@@ -1,9 +1,9 @@
 // The connections that all clients of a process share. Idle ones keep no process alive.
 import * as http from "node:http";
 import * as https from "node:https";
-import type { Socket } from "node:net";
+import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { TLSSocket } from "node:tls";
+import { TLSSocket } from "node:tls";
 import { portOf } from "../settings/address.js";
 import { CANNOT_CHECK, CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
 
@@ -25,6 +25,8 @@ type Options = https.RequestOptions & Pick<Route, "authority"> & { isReserved?: 
 
 /** The connections that may carry no request yet, and the event after which they may. */
 const unready = new WeakMap<Duplex, "connect" | "checked">();
+/** The connections that `TlsAgent` checks. */
+const supervised = new WeakSet<Duplex>();
 
 function connecting(socket: Duplex): Duplex {
     unready.set(socket, "connect");
@@ -49,6 +51,7 @@ class TlsAgent extends https.Agent {
             ...(authority && { rejectUnauthorized: false }),
         }) as TLSSocket;
         if (!authority && !socket.encrypted) return connecting(socket); // the program has replaced the TLS of Node.js
+        supervised.add(socket);
         unready.set(socket, "checked");
         socket.cork(); // an HTTP mock that passes a request on writes it at once
         return socket.once("secureConnect", () => {
@@ -68,7 +71,8 @@ const POOLING = { keepAlive: true, timeout: IDLE_MS };
 const agents = {
     plain: new PlainAgent(POOLING),
     tls: new TlsAgent(POOLING),
-    // `TlsAgent` checks the chain itself, and a resumed session would have none. What bypasses it trusts nobody.
+    // `TlsAgent` checks the chain itself, and a resumed session would have none.
+    // If a runtime copies these options and skips that check, the empty `ca` makes the handshake fail.
     cluster: new TlsAgent({
         ...POOLING,
         servername: CLUSTER_NAME,
@@ -82,6 +86,11 @@ const agents = {
 export function connectionFor({ url, ip, ca, authority }: Route, isReserved = false): Options {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
     return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority, isReserved };
+}
+
+/** Whether the socket connects without `TlsAgent`: it is from another agent, or an imitation as in Bun 1.3. */
+export function skipsCheck(socket: Duplex): boolean {
+    return socket instanceof TLSSocket ? !supervised.has(socket) : !(socket instanceof Socket);
 }
 
 /**

@@ -3,7 +3,6 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Exchange = void 0;
 const http = require("node:http");
 const https = require("node:https");
-const node_net_1 = require("node:net");
 const node_url_1 = require("node:url");
 const authority_js_1 = require("./authority.js");
 const pool_js_1 = require("./pool.js");
@@ -44,9 +43,10 @@ class Exchange {
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
-            // Bun 1.3 only imitates a socket, and connects without the agent that makes the check.
-            if (route.authority && !(socket instanceof node_net_1.Socket))
-                return request.emit("error", new authority_js_1.Untrusted(authority_js_1.CANNOT_CHECK));
+            if (route.authority && (0, pool_js_1.skipsCheck)(socket)) {
+                request.emit("error", new authority_js_1.Untrusted(authority_js_1.CANNOT_CHECK));
+                return request.destroy();
+            }
             if (background)
                 socket.unref();
             (0, pool_js_1.whenReady)(socket, () => {

@@ -1,11 +1,14 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.connectionFor = connectionFor;
+exports.skipsCheck = skipsCheck;
 exports.whenReady = whenReady;
 exports.closeIdleConnections = closeIdleConnections;
 // The connections that all clients of a process share. Idle ones keep no process alive.
 const http = require("node:http");
 const https = require("node:https");
+const node_net_1 = require("node:net");
+const node_tls_1 = require("node:tls");
 const address_js_1 = require("../settings/address.js");
 const authority_js_1 = require("./authority.js");
 /** A server closes a connection after 60 s of silence. */
@@ -13,6 +16,8 @@ const IDLE_MS = 50_000;
 const NOT_OF_CLUSTER = "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
 /** The connections that may carry no request yet, and the event after which they may. */
 const unready = new WeakMap();
+/** The connections that `TlsAgent` checks. */
+const supervised = new WeakSet();
 function connecting(socket) {
     unready.set(socket, "connect");
     return socket.once("connect", () => unready.delete(socket));
@@ -34,6 +39,7 @@ class TlsAgent extends https.Agent {
         });
         if (!authority && !socket.encrypted)
             return connecting(socket); // the program has replaced the TLS of Node.js
+        supervised.add(socket);
         unready.set(socket, "checked");
         socket.cork(); // an HTTP mock that passes a request on writes it at once
         return socket.once("secureConnect", () => {
@@ -52,7 +58,8 @@ const POOLING = { keepAlive: true, timeout: IDLE_MS };
 const agents = {
     plain: new PlainAgent(POOLING),
     tls: new TlsAgent(POOLING),
-    // `TlsAgent` checks the chain itself, and a resumed session would have none. What bypasses it trusts nobody.
+    // `TlsAgent` checks the chain itself, and a resumed session would have none.
+    // If a runtime copies these options and skips that check, the empty `ca` makes the handshake fail.
     cluster: new TlsAgent({
         ...POOLING,
         servername: authority_js_1.CLUSTER_NAME,
@@ -65,6 +72,10 @@ const agents = {
 function connectionFor({ url, ip, ca, authority }, isReserved = false) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
     return { protocol: url.protocol, hostname: ip, port: (0, address_js_1.portOf)(url), agent, ca, authority, isReserved };
+}
+/** Whether the socket connects without `TlsAgent`: it is from another agent, or an imitation as in Bun 1.3. */
+function skipsCheck(socket) {
+    return socket instanceof node_tls_1.TLSSocket ? !supervised.has(socket) : !(socket instanceof node_net_1.Socket);
 }
 /**
  * Calls `write` when the socket is connected, and with TLS only after its server has passed the check.

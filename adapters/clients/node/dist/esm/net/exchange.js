@@ -1,9 +1,8 @@
 import * as http from "node:http";
 import * as https from "node:https";
-import { Socket } from "node:net";
 import { urlToHttpOptions } from "node:url";
 import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
-import { connectionFor, whenReady } from "./pool.js";
+import { connectionFor, skipsCheck, whenReady } from "./pool.js";
 const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
 export class Exchange {
     answer;
@@ -36,8 +35,10 @@ export class Exchange {
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
-            if (route.authority && !(socket instanceof Socket))
-                return request.emit("error", new Untrusted(CANNOT_CHECK));
+            if (route.authority && skipsCheck(socket)) {
+                request.emit("error", new Untrusted(CANNOT_CHECK));
+                return request.destroy();
+            }
             if (background)
                 socket.unref();
             whenReady(socket, () => {

@@ -1,10 +1,13 @@
 import * as http from "node:http";
 import * as https from "node:https";
+import { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import { portOf } from "../settings/address.js";
 import { CANNOT_CHECK, CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
 const IDLE_MS = 50_000;
 const NOT_OF_CLUSTER = "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
 const unready = new WeakMap();
+const supervised = new WeakSet();
 function connecting(socket) {
     unready.set(socket, "connect");
     return socket.once("connect", () => unready.delete(socket));
@@ -26,6 +29,7 @@ class TlsAgent extends https.Agent {
         });
         if (!authority && !socket.encrypted)
             return connecting(socket);
+        supervised.add(socket);
         unready.set(socket, "checked");
         socket.cork();
         return socket.once("secureConnect", () => {
@@ -54,6 +58,9 @@ const agents = {
 export function connectionFor({ url, ip, ca, authority }, isReserved = false) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
     return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority, isReserved };
+}
+export function skipsCheck(socket) {
+    return socket instanceof TLSSocket ? !supervised.has(socket) : !(socket instanceof Socket);
 }
 export function whenReady(socket, write) {
     const event = unready.get(socket);
