@@ -13,6 +13,10 @@ async function crowded(t: TestContext) {
     const [events, suspend] = [new EventEmitter(), suspender(t)];
     const held: (() => void)[] = [];
     const { urls, seen } = await mock(t, async ({ url }, count) => {
+        if (url.endsWith("/slow") && count === TURNS + 2) {
+            suspend(120_000);
+            return problem(503, "no-quorum");
+        }
         if (count === 1) suspend(10_000); // a slow answer gives later attempts the longest timeout
         if (url.includes("/crowd/")) await new Promise<void>((go) => events.emit(`held ${held.push(go)}`));
         return GRANT;
@@ -73,3 +77,29 @@ for (const kind of ["claims", "claims at an older server", "watches"]) {
         await Promise.race([times(2 * TURNS, wait), once(events, `open ${2 * TURNS}`)]);
     });
 }
+
+test("a request that has queued uses up no patience while it waits at its server", async (t) => {
+    const { urls, answer } = await crowded(t);
+    const client = new Client({ urls, patience: "1m" });
+    const poll = client.request("GET", "slow", { wait: "1h" });
+    await new Promise(setImmediate);
+    answer();
+    assert.deepEqual(await poll, GRANT[1]);
+});
+
+test("renewals of long leases that get no answer leave a turn for a shorter lease", async (t) => {
+    const [events, suspend] = [new EventEmitter(), suspender(t)];
+    let silent = 0;
+    const { urls } = await mock(t, ({ method, url }) => {
+        if (url.includes("/slow/")) suspend(10_000); // so the attempts below outlast the shorter lease
+        if (method === "PATCH" && url.endsWith("/long")) return void events.emit(`silent ${++silent}`);
+        return [200, { ...GRANT[1], lock: url.split("/").pop() }];
+    });
+    await using client = new Client({ urls });
+    const locks = await times(TURNS, () => client.lock("long", { ttl: "1h", renew: false }));
+    await client.push("slow", "x");
+    for (const lock of locks) lock.renew().catch(() => {});
+    await once(events, `silent ${TURNS}`);
+    await (await client.lock("short", { ttl: "11s", renew: false })).renew();
+    assert.equal(silent, TURNS);
+});

@@ -69,6 +69,12 @@ class Rules(Core):
         left = self.lease(wait=1).left()
         self.assertAlmostEqual(self.time + left, 100 + 600 * 0.999 - 4)
 
+    def test_a_long_poll_that_has_queued_is_repeated_like_any_other(self) -> None:
+        self.taken, self.busy_until = occupy(self.turns), 1
+        self.script(None, answer())
+        self.perform(_requests.request(self.client._servers, self, "GET", "events?wait=5m"))
+        self.assertEqual([server for _, server in self.route()], ["a", "b"])
+
     def test_the_queue_consumes_the_timeout_of_the_program(self) -> None:
         self.taken, self.busy_until = occupy(self.turns), 100
         self.assertRaises(tenure.Unavailable, self.perform, self.pushing(timeout=45))

@@ -84,6 +84,11 @@ export class Schedule {
         if (this.#key?.uncertain === 0) this.#key.expires += ms;
     }
 
+    /** A long poll has its first turn. Its wait at a server uses up no patience. */
+    onFirstTurn(): void {
+        this.#patienceEnd = Infinity;
+    }
+
     /** A failure starts the patience of a request that has waited. */
     startPatience(): void {
         this.#patienceEnd = Math.min(this.#patienceEnd, now() + this.#patience);

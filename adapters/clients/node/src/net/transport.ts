@@ -42,7 +42,8 @@ export class Transport {
     readonly #settings: Settings;
     readonly #directory: Directory;
     readonly #closer = new AbortController();
-    readonly #turns: { renewals: Turns; others: Turns };
+    /** Those of all requests except renewals. */
+    readonly #turns: Turns;
     #zone: string | undefined;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
     readonly #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
@@ -59,8 +60,7 @@ export class Transport {
         this.#settings = settings;
         this.#zone = settings.zone;
         this.#directory = new Directory(settings);
-        const place = JSON.stringify([settings.urls, settings.zone]);
-        this.#turns = { renewals: Turns.named(`renewals ${place}`), others: Turns.named(place) };
+        this.#turns = Turns.named(JSON.stringify([settings.urls, settings.zone]));
     }
 
     get directory(): Directory {
@@ -108,7 +108,7 @@ export class Transport {
         const { patience = this.patience, signal, isCleanup, background } = request;
         const schedule = new Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
         const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-        const turns = this.#turns[request.method === "PATCH" ? "renewals" : "others"];
+        const turns = request.method === "PATCH" ? this.#turns.ofRenewals(request.timeout) : this.#turns;
         const progress = { schedule, options, turns, needsTurn: true, overdue: new Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress)) as Answer<Body>;
@@ -135,6 +135,7 @@ export class Transport {
             if (progress.needsTurn && !turns.tryTake(schedule)) {
                 await turns.queue(schedule, isRetry || request.isCleanup === true, options);
                 if (!isRetry && schedule.left <= 0) throw new Unavailable(NO_TURN);
+                if (!isRetry && request.silence) schedule.onFirstTurn();
                 if (!isRetry) [configured, learned] = [directory.preferred, directory.learned(request)];
             }
             const server = learned ?? configured;
@@ -288,7 +289,7 @@ export class Transport {
             if (key) key.uncertain += 1;
             if (request.silence || (request.wait && isOldForm)) turns.leave(schedule);
         };
-        const isReserved = turns === this.#turns.renewals && this.#turns.others.isCrowded;
+        const isReserved = turns !== this.#turns && this.#turns.isCrowded;
         const exchange = server.send({ method, path, headers, body, background, isReserved, onWrite });
         const outcome = exchange.answer.then((incoming): Outcome => {
             if (!request.wait && !request.silence) this.#latency = now() - sent;

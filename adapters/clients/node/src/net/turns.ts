@@ -1,7 +1,7 @@
 // "Turns" of docs/internals/retries.md.
 import { type WaitOptions, within } from "../abort.js";
 import { now } from "../time.js";
-import type { Schedule } from "./schedule.js";
+import { type Schedule, TIMEOUT_MS } from "./schedule.js";
 
 const TURNS = 32;
 
@@ -11,12 +11,19 @@ export class Turns {
     readonly #holders = new Set<Schedule>();
     readonly #urgent = new Map<Schedule, () => void>();
     readonly #others = new Map<Schedule, () => void>();
+    readonly #renewals: Turns[] = [];
     #servedAt = 0;
 
     /** Clients share their turns like their connections, since a program may make a client for each task. */
     static named(name: string): Turns {
         if (!this.#byName.has(name)) this.#byName.set(name, new Turns());
         return this.#byName.get(name)!;
+    }
+
+    /** Only renewals with similar timeouts share turns: at a silent server, a long timeout outlasts a short lease. */
+    ofRenewals(timeout = Infinity): Turns {
+        const halvings = Math.max(Math.ceil(Math.log2(TIMEOUT_MS.first / timeout)), 0);
+        return (this.#renewals[halvings] ??= new Turns());
     }
 
     get isCrowded(): boolean {

@@ -27,6 +27,8 @@ export declare class Schedule {
     onWaiting(sent: number): void;
     /** The request has queued for so long while the servers answered others, which costs no patience. */
     postpone(ms: number): void;
+    /** A long poll has its first turn. Its wait at a server uses up no patience. */
+    onFirstTurn(): void;
     /** A failure starts the patience of a request that has waited. */
     startPatience(): void;
     /** Returns the pause before the next attempt. It is 0 except after a round through all `servers`. */

@@ -74,6 +74,10 @@ class Schedule {
         if (this.#key?.uncertain === 0)
             this.#key.expires += ms;
     }
+    /** A long poll has its first turn. Its wait at a server uses up no patience. */
+    onFirstTurn() {
+        this.#patienceEnd = Infinity;
+    }
     /** A failure starts the patience of a request that has waited. */
     startPatience() {
         this.#patienceEnd = Math.min(this.#patienceEnd, (0, time_js_1.now)() + this.#patience);

@@ -26,6 +26,7 @@ class Transport {
     #settings;
     #directory;
     #closer = new AbortController();
+    /** Those of all requests except renewals. */
     #turns;
     #zone;
     /** The `Lock-Index` of the last answer, by which the servers refuse a late copy. */
@@ -42,8 +43,7 @@ class Transport {
         this.#settings = settings;
         this.#zone = settings.zone;
         this.#directory = new directory_js_1.Directory(settings);
-        const place = JSON.stringify([settings.urls, settings.zone]);
-        this.#turns = { renewals: turns_js_1.Turns.named(`renewals ${place}`), others: turns_js_1.Turns.named(place) };
+        this.#turns = turns_js_1.Turns.named(JSON.stringify([settings.urls, settings.zone]));
     }
     get directory() {
         return this.#directory;
@@ -87,7 +87,7 @@ class Transport {
         const { patience = this.patience, signal, isCleanup, background } = request;
         const schedule = new schedule_js_1.Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
         const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-        const turns = this.#turns[request.method === "PATCH" ? "renewals" : "others"];
+        const turns = request.method === "PATCH" ? this.#turns.ofRenewals(request.timeout) : this.#turns;
         const progress = { schedule, options, turns, needsTurn: true, overdue: new overdue_js_1.Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress));
@@ -115,6 +115,8 @@ class Transport {
                 await turns.queue(schedule, isRetry || request.isCleanup === true, options);
                 if (!isRetry && schedule.left <= 0)
                     throw new errors_js_1.Unavailable(NO_TURN);
+                if (!isRetry && request.silence)
+                    schedule.onFirstTurn();
                 if (!isRetry)
                     [configured, learned] = [directory.preferred, directory.learned(request)];
             }
@@ -284,7 +286,7 @@ class Transport {
             if (request.silence || (request.wait && isOldForm))
                 turns.leave(schedule);
         };
-        const isReserved = turns === this.#turns.renewals && this.#turns.others.isCrowded;
+        const isReserved = turns !== this.#turns && this.#turns.isCrowded;
         const exchange = server.send({ method, path, headers, body, background, isReserved, onWrite });
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)

@@ -1,10 +1,12 @@
 import { type WaitOptions } from "../abort.js";
-import type { Schedule } from "./schedule.js";
+import { type Schedule } from "./schedule.js";
 /** Bounds the attempts that are under way. It knows each request by its schedule. */
 export declare class Turns {
     #private;
     /** Clients share their turns like their connections, since a program may make a client for each task. */
     static named(name: string): Turns;
+    /** Only renewals with similar timeouts share turns: at a silent server, a long timeout outlasts a short lease. */
+    ofRenewals(timeout?: number): Turns;
     get isCrowded(): boolean;
     /** Whether the request has a turn that others may soon need. */
     mustHurry(request: Schedule): boolean;

@@ -4,6 +4,7 @@ exports.Turns = void 0;
 // "Turns" of docs/internals/retries.md.
 const abort_js_1 = require("../abort.js");
 const time_js_1 = require("../time.js");
+const schedule_js_1 = require("./schedule.js");
 const TURNS = 32;
 /** Bounds the attempts that are under way. It knows each request by its schedule. */
 class Turns {
@@ -11,12 +12,18 @@ class Turns {
     #holders = new Set();
     #urgent = new Map();
     #others = new Map();
+    #renewals = [];
     #servedAt = 0;
     /** Clients share their turns like their connections, since a program may make a client for each task. */
     static named(name) {
         if (!this.#byName.has(name))
             this.#byName.set(name, new Turns());
         return this.#byName.get(name);
+    }
+    /** Only renewals with similar timeouts share turns: at a silent server, a long timeout outlasts a short lease. */
+    ofRenewals(timeout = Infinity) {
+        const halvings = Math.max(Math.ceil(Math.log2(schedule_js_1.TIMEOUT_MS.first / timeout)), 0);
+        return (this.#renewals[halvings] ??= new Turns());
     }
     get isCrowded() {
         return this.#holders.size > TURNS / 2;

@@ -57,6 +57,9 @@ export class Schedule {
         if (this.#key?.uncertain === 0)
             this.#key.expires += ms;
     }
+    onFirstTurn() {
+        this.#patienceEnd = Infinity;
+    }
     startPatience() {
         this.#patienceEnd = Math.min(this.#patienceEnd, now() + this.#patience);
     }

@@ -32,8 +32,7 @@ export class Transport {
         this.#settings = settings;
         this.#zone = settings.zone;
         this.#directory = new Directory(settings);
-        const place = JSON.stringify([settings.urls, settings.zone]);
-        this.#turns = { renewals: Turns.named(`renewals ${place}`), others: Turns.named(place) };
+        this.#turns = Turns.named(JSON.stringify([settings.urls, settings.zone]));
     }
     get directory() {
         return this.#directory;
@@ -73,7 +72,7 @@ export class Transport {
         const { patience = this.patience, signal, isCleanup, background } = request;
         const schedule = new Schedule(request, patience, this.#latency, this.#directory.hasSeveral);
         const options = { signals: [...(signal ? [signal] : []), ...(isCleanup ? [] : [this.closed])], background };
-        const turns = this.#turns[request.method === "PATCH" ? "renewals" : "others"];
+        const turns = request.method === "PATCH" ? this.#turns.ofRenewals(request.timeout) : this.#turns;
         const progress = { schedule, options, turns, needsTurn: true, overdue: new Overdue(), isOldForm: false };
         try {
             return this.#finish(await this.#repeat(this.#traced(request), progress));
@@ -101,6 +100,8 @@ export class Transport {
                 await turns.queue(schedule, isRetry || request.isCleanup === true, options);
                 if (!isRetry && schedule.left <= 0)
                     throw new Unavailable(NO_TURN);
+                if (!isRetry && request.silence)
+                    schedule.onFirstTurn();
                 if (!isRetry)
                     [configured, learned] = [directory.preferred, directory.learned(request)];
             }
@@ -261,7 +262,7 @@ export class Transport {
             if (request.silence || (request.wait && isOldForm))
                 turns.leave(schedule);
         };
-        const isReserved = turns === this.#turns.renewals && this.#turns.others.isCrowded;
+        const isReserved = turns !== this.#turns && this.#turns.isCrowded;
         const exchange = server.send({ method, path, headers, body, background, isReserved, onWrite });
         const outcome = exchange.answer.then((incoming) => {
             if (!request.wait && !request.silence)

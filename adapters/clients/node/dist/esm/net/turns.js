@@ -1,16 +1,22 @@
 import { within } from "../abort.js";
 import { now } from "../time.js";
+import { TIMEOUT_MS } from "./schedule.js";
 const TURNS = 32;
 export class Turns {
     static #byName = new Map();
     #holders = new Set();
     #urgent = new Map();
     #others = new Map();
+    #renewals = [];
     #servedAt = 0;
     static named(name) {
         if (!this.#byName.has(name))
             this.#byName.set(name, new Turns());
         return this.#byName.get(name);
+    }
+    ofRenewals(timeout = Infinity) {
+        const halvings = Math.max(Math.ceil(Math.log2(TIMEOUT_MS.first / timeout)), 0);
+        return (this.#renewals[halvings] ??= new Turns());
     }
     get isCrowded() {
         return this.#holders.size > TURNS / 2;

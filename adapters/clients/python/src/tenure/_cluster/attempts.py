@@ -66,6 +66,7 @@ class Attempts:
             return True
         request, began, excused = self._request, now(), self._excused
         is_urgent = self._has_failed or bool(request.token) or request.is_harmless_if_late()
+        patient_since = self._patient_since
         self._turn = turn = self._spawner.new_signal()
         while not self._turns.take(turn, is_urgent):
             self._patient_since = min(self._patient_since, began)
@@ -73,6 +74,8 @@ class Attempts:
                 return False
             yield Sleep(min(self.left(), TIMEOUT_MAX), turn)
             self._excused = excused + max(self._servers.served_at - began, 0)
+        if request.waits_until is None and self.left() > 0:  # a long poll has yet to wait
+            self._patient_since = patient_since
         if not is_urgent and not request.uncertain_attempts:  # no server has seen its key
             request.queued += now() - began
         return True
