@@ -178,6 +178,10 @@ impl Selector {
         self.expr.level()
     }
 
+    pub(crate) fn as_str(&self) -> &str {
+        &self.text
+    }
+
     /// The text of a selector that matches if both do.
     pub fn both_as_text(&self, other: &Self) -> String {
         // Parentheses around each would soon be nested too deeply.
@@ -302,17 +306,6 @@ impl Operand {
         } else {
             compare == Comparison::NotEqual
         }
-    }
-}
-
-impl Selector {
-    pub(crate) fn as_str(&self) -> &str {
-        &self.text
-    }
-
-    /// TEMP
-    pub fn level(&self) -> crate::base::feature_level::Level {
-        crate::base::feature_level::Level::FIRST
     }
 }
 

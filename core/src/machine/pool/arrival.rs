@@ -17,7 +17,7 @@ use core::ops::Bound::{Excluded, Included};
 const TERMS_A_VISIT: usize = 8;
 
 impl Machine {
-    /// Replaces the candidates of a claim that does not wait, if they are taken and other devices are free.
+    /// Replaces the candidates of a claim that would be refused, if other devices are free.
     /// A waiting claim finds those by a sweep. The work is taken from `visits`.
     pub(in crate::machine) fn refresh_candidates<'a>(
         &self,
@@ -34,7 +34,8 @@ impl Machine {
         let classes = self.tickets.classes();
         let has_room = classes.count_in(zone) < self.limits.selectors
             || classes.members(zone, &class).is_some();
-        if claim.wait_ms > 0 && has_room {
+        let can_queue = has_room && self.narrow_any_of_claim(zone, &command.principal, &claim).is_ok();
+        if claim.wait_ms > 0 && can_queue {
             return Ok(claim);
         }
         let turn = QueueKey::for_claim(self.stamp, claim.priority, origin.ticket_id());
@@ -56,11 +57,11 @@ impl Machine {
             self.search_devices(zone, &class, &claim.parts.last().key, is_free, visits)
         {
             claim.to_mut().parts = parts;
-        } else if claim.detached {
+        } else if !has_room && claim.detached {
             return Err(Refusal::Quota {
                 what: Table::Tickets,
             });
-        } else if claim.wait_ms > 0 {
+        } else if !has_room && claim.wait_ms > 0 {
             claim.to_mut().pool = None; // a refusal would fail a claim that earlier levels accept
         }
         Ok(claim)

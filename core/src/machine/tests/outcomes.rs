@@ -1,5 +1,6 @@
 //! The history tells how each wait and each grant ended, who ended it, and why.
 
+use super::device_dispatch::any_phones;
 use super::handover::adopt;
 use super::taints::wait_for_any;
 use super::work_queues::{done, fail, take};
@@ -51,6 +52,32 @@ fn wait(ms: u64) -> Operation {
 
 fn in_session(name: &str, wait_ms: u64) -> Operation {
     acquire(name, Exclusive, Lifetime::Session, wait_ms)
+}
+
+#[test]
+fn a_wait_for_a_pool_has_one_start_and_ends_at_its_devices() {
+    let names = ["d/1", "d/2", "d/3", "d/4"];
+    let mut world = World::with_phones(&names, &["d/*"]).recording();
+    let fences = names.map(|it| world.granted(NONE, acquire(it, Exclusive, LEASE, 0)).fence);
+    let ticket = world.queued(NONE, any_phones(&names[..3], 2)).0;
+    let second = world.queued(NONE, any_phones(&names[..3], 1)).0;
+    world.execute(NONE, Operation::Cancel { ticket: second });
+    world.execute(NONE, release("d/4", fences[3]));
+    world.execute(NONE, release("d/2", fences[1]));
+    world.execute(NONE, Operation::Confirm { ticket });
+    let waits = world.describe_new_records(|record| {
+        record.lock_event()?.claim.ticket()?;
+        assert_eq!(record.pool, b"kind=phone");
+        Some(format!(
+            "{} {}",
+            record.event.name(),
+            Key::copied(record.lock)
+        ))
+    });
+    assert_eq!(
+        waits,
+        ["waits d/1", "waits d/1", "left d/1", "left d/2", "left d/4"]
+    );
 }
 
 #[test]

@@ -452,6 +452,7 @@ pub(super) fn is_within_bounds(command: &Command) -> bool {
         | Operation::ReportFailure { .. }
         | Operation::RetryItem { .. }
         | Operation::DropFailedItem { .. }
+        | Operation::CancelBooking { .. }
         | Operation::DropItem { .. }
         | Operation::Release { .. }
         | Operation::Adopt { .. }
@@ -573,6 +574,7 @@ pub(crate) fn make_non_retry(operation: &mut Operation, keys: &[Key]) -> Option<
         | Operation::ReportFailure { .. }
         | Operation::RetryItem { .. }
         | Operation::DropFailedItem { .. }
+        | Operation::CancelBooking { .. }
         | Operation::DropItem { .. }
         | Operation::Configure(_) => return None,
     }
@@ -586,7 +588,7 @@ pub(crate) fn answer_name(answer: &Answer) -> &'static str {
         Answer::Granted(grant) if is_expiring_static(grant) => "granted: static, and expires",
         Answer::Granted(grant) if grant.entered > 1 => "granted: entered again",
         Answer::Granted(_) => "granted",
-        Answer::Queued { .. } => "queued",
+        Answer::Queued { .. } | Answer::BookingQueued { .. } => "queued",
         Answer::Offered { .. } => "offered",
         Answer::Released { already: true, .. } => "released: already",
         Answer::Released { entered: 0, .. } => "released",

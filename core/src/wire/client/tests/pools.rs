@@ -9,8 +9,10 @@ use crate::base::ids::{Slot, TicketId, Version};
 use crate::base::time::ClusterTime;
 use crate::node::output::Reply;
 use crate::protocol::answer::Answer;
+use crate::protocol::pool::Pool;
 use crate::protocol::tag_edit::TagEdit;
 use crate::query::{Claimant, DetailedEventPage, EventQuery, Page, PoolSearch, Scope, Selector};
+use alloc::boxed::Box;
 
 /// Each request, with a reply to it.
 #[rustfmt::skip]
@@ -44,4 +46,22 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
 fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
     let golden = include_str!("../../../../../tests/vectors/client_level_5.txt");
     assert_exchanges(golden, samples());
+}
+
+#[test]
+#[rustfmt::skip]
+fn pools_and_bookings_arrive_as_they_were_sent_in_golden_bytes() {
+    let ticket = TicketId::new(4096);
+    let pool = || Pool::with_labels(Selector::parse("kind=android").unwrap()).map(Box::new);
+    let named = Acquire { wait_ms: 9, owner: Some("qa".into()), ..Acquire::of(LockSet::one(path("a"), Mode::Exclusive), Lifetime::Lease { ttl_ms: 5000 }) };
+    let pooled = Acquire { any: Some(0), pool: pool(), ..named.clone() };
+    let queued = || decided(Answer::BookingQueued { ticket, position: 2 }, None);
+    let cancelled = || decided(Answer::Cancelled { ticket }, None);
+    assert_exchanges(include_str!("../../../../../tests/vectors/client_level_6.txt"), vec![
+        ("pool", ClientRequest::Acquire(pooled.clone()), decided(Answer::Queued { ticket, position: 2 }, None)),
+        ("booking", ClientRequest::Acquire(Acquire { detached: true, ..named }), queued()),
+        ("pool_booking", ClientRequest::Acquire(Acquire { detached: true, ..pooled }), queued()),
+        ("cancel", ClientRequest::CancelBooking { owner: "qa".into(), key: Some(path("a")), pool: None }, cancelled()),
+        ("cancel_pool", ClientRequest::CancelBooking { owner: "qa".into(), key: None, pool: pool() }, cancelled()),
+    ]);
 }

@@ -1,0 +1,188 @@
+//! Detached claims, and what happens to them while they wait.
+
+use super::device_dispatch::{NONE, any_phones, changed, phones, rule};
+use super::tag_edits::edit_taints;
+use super::*;
+use crate::base::limits::WAIT_MS_MAX;
+use crate::config::{Access, Change, KeyHash};
+
+const DAY_MS: u64 = 24 * 3_600_000;
+
+/// Bob's claim for `d/1`, by its name or as a phone.
+pub(super) fn booking(is_for_pool: bool) -> Operation {
+    let claim = if is_for_pool {
+        any_phones(&["d/1"], 1)
+    } else {
+        lease("d/1")
+    };
+    changed(claim, |it| {
+        it.owner = Some("bob".into());
+        it.wait_ms = WAIT_MS_MAX;
+        it.detached = true;
+    })
+}
+
+pub(super) fn cancel(is_for_pool: bool) -> Operation {
+    Operation::CancelBooking {
+        owner: "bob".into(),
+        key: (!is_for_pool).then(|| path("d/1")),
+        pool: phones().filter(|_| is_for_pool),
+    }
+}
+
+pub(super) fn api_key(ttl_ms: u64) -> Change {
+    Change::ApiKey {
+        user: "ann".into(),
+        hash: KeyHash::of(ttl_ms.to_le_bytes()),
+        ttl_ms,
+        is_only: true,
+        right: None,
+    }
+}
+
+fn access(access: Access) -> Change {
+    Change::Access {
+        name: "default".into(),
+        access,
+    }
+}
+
+/// Runs a test for both kinds of bookings. It gets the release for which the booking waits.
+fn with_waiting_booking(test: impl Fn(&mut World, Operation, bool)) {
+    for is_for_pool in [false, true] {
+        let mut world = World::with_phones(&["d/1"], &["d/*"]);
+        world.machine.limits.expiry_batch = 1;
+        world.configure(api_key(DAY_MS));
+        let fence = world.take_for_a_month("d/1");
+        assert!(matches!(
+            world.execute(key(1), booking(is_for_pool)),
+            Answer::BookingQueued { position: 1, .. }
+        ));
+        test(&mut world, release("d/1", fence), is_for_pool);
+    }
+}
+
+fn only_grant(events: &[Event]) -> Granted {
+    match events {
+        [
+            Event::Ended {
+                answer: Answer::Granted(grant),
+                ..
+            },
+        ] => grant.clone(),
+        _ => panic!("{events:?}"),
+    }
+}
+
+#[test]
+fn it_outlives_its_server_and_its_api_key_and_its_ttl_begins_at_the_grant() {
+    with_waiting_booking(|world, release, is_for_pool| {
+        world.boot += 1;
+        assert_eq!(world.advance(20 * DAY_MS), []);
+        assert_eq!(world.configure(api_key(2 * DAY_MS)), []);
+        world.queued(NONE, acquire("d/1", Exclusive, LEASE, 1000));
+        assert_eq!(world.configure(access(Access::Draining)), []);
+        let grant = only_grant(&world.settle_after(release));
+        assert_eq!(grant.remaining_ms, Some(10_000));
+        assert_eq!(
+            world.granted(key(1), booking(is_for_pool)).fence,
+            grant.fence
+        );
+    });
+}
+
+#[test]
+fn an_owner_waits_once_and_cancels_the_wait_or_its_grant_but_nothing_else() {
+    with_waiting_booking(|world, release, is_for_pool| {
+        assert_eq!(
+            world.refusal_of(booking(is_for_pool)),
+            Refusal::Owned { by: Vec::new() }
+        );
+        world.principal = "amy";
+        assert_eq!(world.settle_after(cancel(is_for_pool)), []);
+        world.principal = "ann";
+        assert_eq!(world.settle_after(cancel(!is_for_pool)), []);
+        assert!(matches!(
+            world.execute_with_events(NONE, cancel(is_for_pool)).0,
+            Answer::Cancelled { .. }
+        ));
+        world.settle_after(booking(is_for_pool));
+        only_grant(&world.settle_after(release));
+        assert!(matches!(
+            world.execute(NONE, cancel(is_for_pool)),
+            Answer::Released { already: false, .. }
+        ));
+        world.granted(
+            NONE,
+            changed(booking(is_for_pool), |it| it.detached = false),
+        );
+        assert!(matches!(
+            world.execute(NONE, cancel(is_for_pool)),
+            Answer::Released { already: true, .. }
+        ));
+    });
+}
+
+#[test]
+fn a_frozen_zone_or_a_taint_only_sets_it_aside() {
+    with_waiting_booking(|world, release, _| {
+        assert_eq!(world.configure(access(Access::Frozen)), []);
+        assert_eq!(world.settle_after(release), []);
+        only_grant(&world.configure(access(Access::Open)));
+    });
+    for tainted in [path("d/1"), Key::for_path_prefix("d/").unwrap()] {
+        with_waiting_booking(|world, release, _| {
+            assert_eq!(
+                world.settle_after(edit_taints(tainted.clone(), "freeze=audit", &[])),
+                []
+            );
+            assert_eq!(world.settle_after(release), []);
+            only_grant(&world.settle_after(edit_taints(tainted.clone(), "", &["freeze"])));
+        });
+    }
+}
+
+#[test]
+fn it_ends_with_its_user_or_its_last_permission() {
+    for change in [
+        Change::RemoveUser("ann".into()),
+        Change::Disallow(rule("a*", "d/*", 0)),
+    ] {
+        with_waiting_booking(|world, release, _| {
+            assert!(matches!(
+                ended_tickets(&world.configure(change.clone()))[..],
+                [(_, Answer::Refused(_))]
+            ));
+            assert_eq!(world.settle_after(release), []);
+        });
+    }
+}
+
+#[test]
+fn it_skips_the_devices_for_which_it_has_lost_the_permission() {
+    let mut world = World::with_phones(&["d/1", "e/1"], &["d/*", "e/*"]);
+    let fences = ["d/1", "e/1"].map(|it| world.take_for_a_month(it));
+    world.settle_after(booking(true));
+    assert_eq!(world.configure(Change::Disallow(rule("a*", "d/*", 0))), []);
+    assert_eq!(world.settle_after(release("d/1", fences[0])), []);
+    assert_eq!(
+        *only_grant(&world.settle_after(release("e/1", fences[1]))).key(),
+        path("e/1")
+    );
+}
+
+#[test]
+fn it_needs_an_owner_an_end_a_wait_and_one_target() {
+    let faults: [fn(&mut Acquire); 4] = [
+        |it| it.owner = None,
+        |it| it.life = Lifetime::Static,
+        |it| it.wait_ms = 0,
+        |it| it.pool = None,
+    ];
+    for fault in faults {
+        assert!(matches!(
+            World::new().refusal_of(changed(booking(true), fault)),
+            Refusal::Invalid { .. }
+        ));
+    }
+}
