@@ -386,7 +386,11 @@ pub(super) fn put_config_version(out: &mut BytesMut, shared: &SharedConfig) {
 
 const fn failure_opcode(execute: u16) -> u16 {
     match execute {
-        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS => n::LOCK_FAILED,
+        n::SET_LOCK
+        | n::SET_LOCK_WAIT
+        | n::SET_OWNED_LOCK
+        | n::SET_COUNTED_LOCKS
+        | n::SET_DETACHED_LOCK => n::LOCK_FAILED,
         _ => n::REJECTED,
     }
 }

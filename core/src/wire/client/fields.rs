@@ -317,7 +317,8 @@ impl Field for Key {
 
     fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
         if !matches!(register, n::KEY_AFTER | n::LIMIT_PAIRS) {
-            return from.lock_key().map(Some);
+            let is_set = from.has_lock_key();
+            return is_set.then(|| from.lock_key()).transpose();
         }
         let key = from.text(register).cloned().map(Self::parse).transpose();
         let reason = "the canonical bytes of a key were expected";

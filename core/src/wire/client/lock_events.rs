@@ -121,8 +121,7 @@ pub(super) fn read_event_query(registers: &Registers) -> Result<EventQuery, Regi
 fn read_lock_scope(registers: &Registers) -> Result<Scope, RegisterError> {
     let prefix = registers.text(n::KEY_PREFIX).cloned();
     let selector = Option::<Selector>::get(registers, n::SELECTOR)?;
-    let names = [n::LOCK_NAME, n::KEY_VALUES];
-    if !names.iter().any(|name| registers.has(*name)) {
+    if !registers.has_lock_key() {
         let prefix = prefix.unwrap_or_default();
         return Ok(Scope::Locks { prefix, selector });
     }

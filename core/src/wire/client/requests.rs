@@ -247,6 +247,7 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
         n::SET_LOCK_WAIT,
         n::SET_OWNED_LOCK,
         n::SET_COUNTED_LOCKS,
+        n::SET_DETACHED_LOCK,
         n::CONVERT,
         n::EXPLAIN,
     ]

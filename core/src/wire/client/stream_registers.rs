@@ -344,6 +344,10 @@ impl Registers {
             (None, None) => Err(missing_register(n::LOCK_NAME)),
         }
     }
+
+    pub(super) fn has_lock_key(&self) -> bool {
+        self.has(n::LOCK_NAME) || self.has(n::KEY_VALUES)
+    }
 }
 
 const fn lock_set_error(error: PartsError) -> RegisterError {
