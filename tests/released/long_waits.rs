@@ -26,7 +26,7 @@ fn a_released_server_serves_unlimited_waits_and_refuses_what_it_lacks() {
     for (line, code, text) in [
         ("lock --labels os=14 --pick round-robin -- true", 0, ""),
         ("lock a --grace 10s --newest runs=1 -- true", 0, ""),
-        ("push jobs one", 0, ""),
+        ("push jobs", 0, ""),
         ("work jobs --once -- true", 0, ""),
         ("acquire a --wait forever --ttl 1d --owner ann", 0, ""),
         ("renew a --ttl 1h --owner ann --shorten", 0, ""),

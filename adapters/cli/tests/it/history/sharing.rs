@@ -143,11 +143,11 @@ fn a_pool_has_one_row_for_a_wait_and_counts_holds_that_still_last() {
     let pool = "history --labels kind=android";
     let table = service.run_line(&format!("{pool} --waits"));
     assert!(
-        table.lines().count() == 2 && table.contains("dev/1 (+1)  victim"),
+        table.lines().count() == 2 && table.contains("dev/1  victim"),
         "{table}"
     );
     let waits = service.json_values(&format!("{pool} --waits"));
-    assert_eq!(waits.len(), 2);
+    assert_eq!(waits.len(), 1);
     assert!(!service.run_line(pool).contains("dev/other"));
 
     service.run_line("label dev/3 kind=android");

@@ -71,6 +71,9 @@ fn csv_cell(field: &str, value: &Value) -> String {
 /// The column of the lock. A terminal does without it if the command names one.
 pub(super) fn lock_column(args: &HistoryArgs) -> Option<Column> {
     let kind = ColumnKind::Name(|row| match row["other_locks"].as_u64() {
+        _ if rows_have_users() && row["labels"].is_string() && row["outcome"] != "granted" => {
+            format!("pool {}", safe_json_text(&row["labels"]))
+        }
         None | Some(0) => format_row_lock(&row["lock"]),
         Some(others) => format!("{} (+{others})", format_row_lock(&row["lock"])),
     });
