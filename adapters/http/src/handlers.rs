@@ -2,6 +2,7 @@
 
 pub(crate) mod acquire;
 pub(crate) mod backup;
+pub(crate) mod bookings;
 pub(crate) mod cluster;
 pub(crate) mod config;
 pub(crate) mod events;

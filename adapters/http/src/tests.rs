@@ -2,6 +2,7 @@
 
 mod admission;
 mod ask_again;
+mod bookings;
 mod bounds;
 mod bounds_page;
 mod claims;
@@ -29,6 +30,7 @@ mod metrics;
 mod names_in_query;
 mod openapi;
 mod operators;
+mod pool_retries;
 mod pools;
 mod proxies;
 mod readiness;

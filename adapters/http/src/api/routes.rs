@@ -6,6 +6,7 @@ use crate::api::operation::ResponseFormat::{
 };
 use crate::api::operation::{ApiOperation, operations, schema_for};
 use crate::client::BINARY;
+use crate::handlers::bookings::{self, CancelledBookingBody};
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{
@@ -97,7 +98,7 @@ operations! {
     POST "/v1/locks/{lock}" acquireLock, locks::acquire => JsonOrTicket(schema_for::<GrantBody>),
         "Take a lock",
         "Takes the lock, or waits for it in its wait queue. The `token` of the response is the secret that renews and releases the lock, and `fence` is the fencing token for your storage. If another client holds the lock, or the `wait` ends, the status is 423, and the error names up to three `holders`.\n\n\
-        The status 202 means that the claim is waiting: see `async` and `ask_again`. Any other claim gets 202 only if the cluster has not ended its wait 5 s after `wait`. Without an `Idempotency-Key`, that claim is then cancelled, and `kept` is false.",
+        The status 202 means that the claim is waiting: see `async`, `ask_again` and `detached`. Any other claim gets 202 only if the cluster has not ended its wait 5 s after `wait`. Without an `Idempotency-Key`, that claim is then cancelled, and `kept` is false.",
         is_basic: true, headers: KEYED, in_example: &["holder", "ttl"], error_codes: CLAIM;
     GET "/v1/locks/{lock}" showLock, locks::show => Json(schema_for::<LockBody>),
         "Show a lock",
@@ -106,7 +107,7 @@ operations! {
         is_basic: true;
     PATCH "/v1/locks/{lock}" renewLock, locks::update::update_grant => JsonOrTicket(patch_response_schema),
         "Renew, convert or adopt a lock",
-        "Renews the grant with this `Lock-Token` or `owner` for `ttl`, by default for the grant's own ttl. A shorter `ttl` ends the lease earlier only with `follows`. The error `not-held` means that the grant has ended, and the field `revoked_ms` means that an operator wants the lock back.\n\n\
+        "Renews the grant with this `Lock-Token` or `owner` for `ttl`, by default for the grant's own ttl. A shorter `ttl` ends the lease earlier only with `shorten` or `follows`. The error `not-held` means that the grant has ended, and the field `revoked_ms` means that an operator wants the lock back.\n\n\
         With `mode`, or with `permits` and `capacity`, the request converts the grant instead. An upgrade accepts `wait`, and is answered like a claim, so send an `Idempotency-Key`. `all` names the locks to convert; the default is the grant's first lock. With `adopt`, the request exchanges the lock token for a new one, and is also answered like a claim.",
         is_basic: true, headers: CHANGES, in_example: &["Lock-Token", "ttl"],
         error_codes: &[codes::MISSING, codes::NOT_HELD, codes::NOT_LEASED, codes::FENCE_MISMATCH, codes::HELD, codes::WAIT_TIMEOUT,
@@ -129,7 +130,7 @@ operations! {
         in_example: &["prefix", "limit"];
     POST "/v1/locks" acquireLocks, locks::acquire_many => JsonOrTicket(schema_for::<GrantBody>),
         "Take a lock on pairs, several locks, or permits of limits",
-        "Takes the lock that `key_values` names, or all locks in `all` at once. With `any`, the claim takes one of the locks in `all`, or one of a pool that `labels`, `selector` or `prefix` finds. If too few locks match, the status is 404, also for the retry of a waiting claim.\n\n\
+        "Takes the lock that `key_values` names, or all locks in `all` at once. With `any`, the claim takes one of the locks in `all`, or one of a pool that `labels`, `selector` or `prefix` finds. If too few locks match, the status is 404. A claim with `labels` gets a device that matches at the grant.\n\n\
         With `limits`, alone or beside locks, the claim takes permits of the limits that apply. Renew and release such a grant at its `location`. The error `limited` names the full `limit` and its `holders`. For a rate limit, `retry_after_ms` and the header `Retry-After` say when the next permit is available: try again then, with a new `Idempotency-Key`.\n\n\
         The body, or the value of `limits`, may also be a rule check of the limiter service Willow: `{\"KeyValues\":…}`.",
         headers: KEYED, in_example: &["key_values", "holder", "ttl"], error_codes: CLAIM;
@@ -269,6 +270,10 @@ operations! {
     DELETE "/v1/tickets/{ticket}" cancelTicket, tickets::cancel => Json(schema_for::<CancelledBody>),
         "Cancel a waiting claim", "Removes a claim from the wait queue. For a claim of a session, send `Lock-Session` and `seq`.",
         is_basic: true, headers: KEYED, error_codes: &[codes::NO_SUCH_TICKET];
+    DELETE "/v1/bookings" cancelBooking, bookings::cancel => Json(schema_for::<CancelledBookingBody>),
+        "Cancel a waiting booking",
+        "Ends the `detached` claim of this `owner`, and releases its grant if it has one. Name its `lock`, or repeat its `labels`, `prefix` and `selector`.",
+        headers: KEYED, required: &["owner"], in_example: &["lock"], error_codes: &[codes::MISSING];
     POST "/v1/claims:withdraw" withdrawClaim, tickets::withdraw => Json(schema_for::<WithdrawnBody>),
         "Withdraw a claim",
         "Ends the user's claim or conversion with this `Idempotency-Key`, and releases its whole grant. A taken item returns to its work queue, and the attempt does not count. If the claim has not arrived yet, it is refused with `request-id-reused` for the next 60 s.\n\n\

@@ -3,12 +3,11 @@
 //! Such a request reserves a key that is derived from its own. Released programs use their key again for
 //! the next claim, so that must stay free.
 
+use super::Context;
 use super::retry_identity::derive_key;
-use super::{Context, reply_to_problem};
 use crate::response::problem::Problem;
 use tenure_core::base::ids::{Slot, TicketId};
-use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
+use tenure_core::node::input::ClientRequest;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::query::RequestState;
 
@@ -46,14 +45,7 @@ impl Context {
         if !matches!(marker.0, RetryIdentity::Key(_)) {
             return Ok(None);
         }
-        match self
-            .query_node(ClientRequest::Read(Query::RequestState(marker.0)))
-            .await?
-        {
-            Reply::RequestState { state, slot } => {
-                Ok((state != RequestState::Unknown).then_some(slot))
-            }
-            reply => Err(reply_to_problem(reply)),
-        }
+        let (state, slot) = self.request_state(marker.0, false).await?;
+        Ok((state != RequestState::Unknown).then_some(slot))
     }
 }

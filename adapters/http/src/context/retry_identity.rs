@@ -1,13 +1,16 @@
 //! How a retry is recognized: by the number of the request in its session, or by its
 //! `Idempotency-Key`.
 
-use crate::context::Context;
+use crate::context::{Context, reply_to_problem};
 use crate::request::head::single_header;
 use crate::response::problem::{Problem, reject_field_if};
 use sha2::{Digest, Sha256};
-use tenure_core::base::ids::{RequestId, RequestSeq};
+use tenure_core::base::ids::{RequestId, RequestSeq, Slot};
 use tenure_core::base::token::SessionText;
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Reply;
 use tenure_core::protocol::command::RetryIdentity;
+use tenure_core::query::RequestState;
 
 /// The maximum size of an `Idempotency-Key`.
 const IDEMPOTENCY_KEY_BYTES_MAX: usize = 255;
@@ -28,6 +31,24 @@ impl Context {
             self.verify_session_secret(session).await?;
         }
         Ok(client)
+    }
+
+    /// What has become of an earlier attempt, and the slot at which that is true.
+    pub(crate) async fn request_state(
+        &self,
+        client: RetryIdentity,
+        is_stale: bool,
+    ) -> Result<(RequestState, Slot), Problem> {
+        if client == RetryIdentity::None {
+            return Ok((RequestState::Unknown, Slot::default()));
+        }
+        match self
+            .query_node(Query::RequestState(client).into_request(is_stale))
+            .await?
+        {
+            Reply::RequestState { state, slot } => Ok((state, slot)),
+            reply => Err(reply_to_problem(reply)),
+        }
     }
 
     /// The key of the request, if it has one.

@@ -17,7 +17,7 @@ use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 use tenure_core::query::{
     HolderView, ItemFailure, ItemState, ItemView, LockView, MetadataView, Order, Page,
-    TaintedPrefix, WaiterView,
+    TaintedPrefix, WaiterNames, WaiterView,
 };
 
 /// The header of an answer to a retry. Such an answer extends no timeout.
@@ -235,6 +235,10 @@ documents! {
         priority?: u8 = view.priority,
         /// The claim waits for the removal of a taint. Meanwhile all others go first.
         tainted?: bool = view.is_tainted,
+        /// The user who made the claim. Not in lists of locks or sessions, or in `ahead`.
+        user?: Cow<'a, str> = Cow::default(),
+        /// The owner that the claim named. It is shown where `user` is.
+        owner?: Cow<'a, str> = Cow::default(),
     }
 
     /// The version of the data on a lock after a change.
@@ -328,8 +332,15 @@ pub(crate) fn ticket_response(
 
 /// The state of a lock, with the fence of its holder as the `ETag`. A lock with several holders has
 /// none, since it could name only one of them.
-pub(crate) fn lock_state_response(view: &LockView, slot: Slot) -> Response {
-    let response = json_ok_at_slot(slot, &LockBody::of(view));
+pub(crate) fn lock_state_response(view: &LockView, names: &[WaiterNames], slot: Slot) -> Response {
+    let mut body = LockBody::of(view);
+    for (row, waiter) in body.waiters.iter_mut().zip(&view.waiters) {
+        if let Some(names) = names.iter().find(|it| it.ticket == waiter.ticket) {
+            row.user = utf8_lossy(&names.user);
+            row.owner = utf8_lossy(&names.owner);
+        }
+    }
+    let response = json_ok_at_slot(slot, &body);
     match &*view.holders {
         [holder] => with_etag(response, holder.fence.get()),
         _ => response,

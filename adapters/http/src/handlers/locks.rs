@@ -1,10 +1,11 @@
 //! Locks: take, release, show and list them. Each other operation on a lock has a
 //! submodule.
 
-use crate::context::retry_identity::require_sequence_number;
 use crate::context::{Context, reply_to_problem, respond};
 use crate::handlers::acquire::connection_lock::Heartbeat;
-use crate::handlers::acquire::holder_details::{describe_holders, min_hold_warning};
+use crate::handlers::acquire::holder_details::{
+    describe_holders, find_waiter_names, min_hold_warning,
+};
 use crate::handlers::acquire::wait::WaitOptions;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
@@ -49,7 +50,8 @@ pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> H
 pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> HandlerResult {
     any_of::check_search_fields(&claim)?;
     let locks = if claim.any.is_some() && claim.all.is_none() {
-        any_of::find_candidate_locks(&context, &mut claim).await?
+        let client = claim.retry_identity(&context).await?;
+        Box::pin(any_of::find_candidate_locks(&context, &mut claim, client)).await?
     } else {
         let key = claim.key_values.take();
         claim.locks_with_limits(key)?.into()
@@ -78,18 +80,7 @@ async fn submit_claim(
     claim: Box<ClaimParams>,
 ) -> HandlerResult {
     let key = claim.public_key;
-    let identity = context
-        .retry_identity(claim.session, claim.seq, claim.done_through)
-        .await?;
-    let client = match (identity, &key) {
-        (RetryIdentity::Key(id), Some(key)) => RetryIdentity::Key(id.bound_to(key)),
-        (client, _) => client,
-    };
-    if claim.session.is_some() {
-        let detail = "a lock of a session needs no key: the secret of the session proves it";
-        reject_field_if(key.is_some(), "public_key", detail)?;
-        require_sequence_number(client)?;
-    }
+    let client = claim.retry_identity(context).await?;
     let is_retryable = client != RetryIdentity::None;
     let is_async = claim.r#async.unwrap_or_default();
     if is_async && !is_retryable {
@@ -182,10 +173,11 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResul
         .query_node(Query::Inspect { key }.into_request(is_stale))
         .await?
     {
-        Reply::Lock { view, slot, .. } => Ok(add_header_if_stale(
-            lock_bodies::lock_state_response(&view, slot),
-            is_stale,
-        )),
+        Reply::Lock { view, slot, .. } => {
+            let names = Box::pin(find_waiter_names(&context, &view)).await;
+            let response = lock_bodies::lock_state_response(&view, &names, slot);
+            Ok(add_header_if_stale(response, is_stale))
+        }
         reply => Err(reply_to_problem(reply)),
     }
 }

@@ -21,7 +21,7 @@ use tenure_core::protocol::answer::{Answer, LimitFull, Refusal};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::{
-    BlockedView, BlockerView, PositionView, TicketPage, TicketQuery, WaitingView,
+    BlockedView, BlockerView, PositionView, SetAsideReason, TicketPage, TicketQuery, WaitingView,
     selector_including_reserved,
 };
 use tenure_core::wire::codes;
@@ -80,6 +80,26 @@ documents! {
         blocked_by: Vec<InTheWayBody<'a>> = view.by.iter().map(InTheWayBody::of).collect(),
         /// The limit for which it waits.
         limit?: Option<AwaitedLimitBody<'a>> = view.limit.as_ref().map(AwaitedLimitBody::of),
+        owner?: Cow<'a, str> = utf8_lossy(&view.owner),
+        /// The claim is a booking, which waits without a client.
+        detached?: bool = view.is_detached,
+        /// The labels of its pool. `locks` then has only some of the devices.
+        labels?: Option<&'a str> = view.labels.as_deref(),
+        /// Its `ttl` or `expires`.
+        ttl_ms?: Option<u64> = view.lifetime_ms,
+        wait_remaining_ms: u64 = view.wait_remaining_ms,
+        /// The time until a booking begins, if the holders and earlier bookings keep their full time. Absent if unknown.
+        earliest_start_ms?: Option<u64> = view.earliest_start_ms,
+        /// Why all others go first: `too-few-devices` match, `frozen-zone`, or its `count` needs a device with a `long-lease`, which `blocked_by` names.
+        set_aside?: Option<&'static str> = view.set_aside.map(|reason| match reason {
+            SetAsideReason::LongLease => "long-lease",
+            SetAsideReason::TooFewDevices => "too-few-devices",
+            SetAsideReason::FrozenZone => "frozen-zone",
+        }),
+        /// The free devices that it keeps idle until it has its `count`.
+        kept_locks?: Vec<String> = view.kept_locks.iter().map(ToString::to_string).collect(),
+        /// The `holder` of an earlier claim that keeps one of its locks idle.
+        kept_for?: Option<Cow<'a, str>> = view.kept_for.as_deref().map(utf8_lossy),
     }
 
     /// A limit that has no room for a waiting claim.

@@ -127,7 +127,7 @@ requests! {
     ClaimParams {
         key_values, all, any, lock_count, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
         r#async, lock_delay, priority, tolerates, public_key, signature, session, seq, done_through, reentrant, limits,
-        claim_value, deadlines, owner, ask_again
+        claim_value, deadlines, owner, ask_again, detached
     }
     Events { lock, prefix, selector, reserved, since, limit, wait, stale }
     EventStream { lock, prefix, selector, reserved, since, heartbeat }

@@ -21,6 +21,7 @@ pub(crate) fn is_zone_scoped(path: &str) -> bool {
     let mut areas = [
         "locks",
         "tickets",
+        "bookings",
         "events",
         "history",
         "sessions",
@@ -100,7 +101,8 @@ pub(crate) fn resolve_zone_prefix(
         return Ok(());
     };
     if !is_zone_scoped(&address) {
-        let detail = "a zone has only locks, tickets, events, sessions, limits and queues";
+        let detail =
+            "a zone has only locks, tickets, bookings, events, sessions, limits and queues";
         return Err(Problem::not_found(detail));
     }
     let name = percent_decode(name)?;

@@ -3,7 +3,7 @@
 use crate::response::json_document::{BlockerBody, documents, utf8_lossy};
 use std::borrow::Cow;
 use tenure_core::base::ids::Fence;
-use tenure_core::protocol::answer::Blocker;
+use tenure_core::protocol::answer::{Blocker, Refusal};
 use tenure_core::query::{HolderView, LockView};
 
 #[derive(Debug)]
@@ -32,6 +32,45 @@ impl BlockingHolder {
         if let Some(details) = self.details.as_ref().filter(|_| names_locks) {
             let keys = std::iter::once(&view.key).chain(&details.others);
             self.locks = keys.map(ToString::to_string).collect();
+        }
+    }
+}
+
+/// Removes the waiting claim for which a free device is kept, and returns its name.
+pub(super) fn take_kept_for(by: &mut Vec<Blocker>) -> Option<String> {
+    let waiter = by.pop_if(|it| it.fence == Fence::default())?;
+    Some(utf8_lossy(&waiter.holder).into_owned())
+}
+
+/// A refusal, as errors and dry runs show it.
+pub(super) struct RefusalText {
+    pub(super) detail: String,
+    pub(super) holders: Vec<Blocker>,
+    pub(super) kept_for: Option<String>,
+}
+
+impl RefusalText {
+    pub(super) fn of(mut refusal: Refusal) -> Self {
+        let kept_for = match &mut refusal {
+            Refusal::Held { by } | Refusal::WaitTimeout { by } => take_kept_for(by),
+            _ => None,
+        };
+        let kept = kept_for
+            .as_ref()
+            .map(|name| format!("a free device is kept for an earlier claim, of {name:?}"));
+        let detail = match (&refusal, kept) {
+            (Refusal::Held { .. }, Some(kept)) => kept,
+            (_, Some(kept)) => format!("{refusal}: {kept}"),
+            (Refusal::Owned { by }, None) if by.is_empty() => {
+                "this owner already waits for the lock or pool: cancel that booking first"
+                    .to_owned()
+            }
+            (_, None) => refusal.to_string(),
+        };
+        Self {
+            detail,
+            holders: refusal.into_holders(),
+            kept_for,
         }
     }
 }

@@ -4,6 +4,7 @@
 //! have, and that ends the request. So every request that changes something can be explained,
 //! without code of its own.
 
+use crate::response::blocking_holder::{RefusalText, take_kept_for};
 use crate::response::json_document::{BlockerBody, documents, json_ok_at_slot};
 use crate::response::limit_bodies::LimitBody;
 use crate::transport::body::Response;
@@ -72,7 +73,8 @@ documents! {
         would: &'static str,
         position?: Option<u64>,
         code?: Option<&'static str> = refusal.map(|refusal| codes::of_refusal(refusal).name),
-        detail?: Option<String> = refusal.map(Refusal::to_string),
+        detail?: Option<String> = None,
+        kept_for?: Option<String> = None,
         holders?: Vec<BlockerBody<'a>> = by.iter().map(BlockerBody::of).collect(),
         limits?: Vec<LimitBody<'a>> = LimitBody::for_claim(limits),
     }
@@ -80,14 +82,26 @@ documents! {
 
 /// The result that a request would have. `limits` are those that apply to a claim.
 pub(crate) fn dry_run_response(outcome: DryRun, limits: &[LimitView], slot: Slot) -> Response {
+    let mut detail = None;
+    let mut kept_for = None;
     let (would, position, refusal, by) = match outcome {
         DryRun::Get(_) => ("get", None, None, Vec::new()),
-        DryRun::Wait { position, by } => ("wait", Some(position), None, by),
+        DryRun::Wait { position, mut by } => {
+            kept_for = take_kept_for(&mut by);
+            ("wait", Some(position), None, by)
+        }
         DryRun::Do { ends } => ("do", None, None, ends),
-        DryRun::Fail(refusal) => ("fail", None, Some(refusal.clone()), refusal.into_holders()),
+        DryRun::Fail(refusal) => {
+            let text = RefusalText::of(refusal.clone());
+            detail = Some(text.detail);
+            kept_for = text.kept_for;
+            ("fail", None, Some(refusal), text.holders)
+        }
     };
-    json_ok_at_slot(
-        slot,
-        &ForecastBody::of(would, position, refusal.as_ref(), &by, limits),
-    )
+    let body = ForecastBody {
+        detail,
+        kept_for,
+        ..ForecastBody::of(would, position, refusal.as_ref(), &by, limits)
+    };
+    json_ok_at_slot(slot, &body)
 }

@@ -1,6 +1,6 @@
 //! Error documents (RFC 9457), with the codes of all protocols.
 
-use crate::response::blocking_holder::{BlockingHolder, BlockingHolderBody};
+use crate::response::blocking_holder::{BlockingHolder, BlockingHolderBody, RefusalText};
 use crate::response::json_document::{PROBLEM, documents, json_response};
 use crate::response::limit_bodies::LimitFullBody;
 use crate::transport::body::Response;
@@ -33,6 +33,7 @@ pub(crate) struct ProblemDetails {
     detail: Cow<'static, str>,
     field: Option<Cow<'static, str>>,
     holders: Vec<BlockingHolder>,
+    kept_for: Option<String>,
     position: Option<u64>,
     /// The capacity of the lock, if the claim names another one.
     capacity: Option<u32>,
@@ -69,6 +70,8 @@ documents! {
         limit?: Option<LimitFullBody<'a>> = error.limit.as_ref().map(LimitFullBody::of),
         /// The holders that block the request.
         holders?: Vec<BlockingHolderBody<'a>> = error.holders.iter().map(BlockingHolderBody::of).collect(),
+        /// The `holder` of the waiting claim for which a free device is kept.
+        kept_for?: Option<&'a str> = error.kept_for.as_deref(),
         /// The last known position in the queue.
         position?: Option<u64> = error.position,
         capacity?: Option<u32> = error.capacity,
@@ -177,6 +180,7 @@ impl ProblemDetails {
             detail: escape_control_chars(detail.into()),
             field: None,
             holders: Vec::new(),
+            kept_for: None,
             position: None,
             capacity: None,
             limit: None,
@@ -227,7 +231,9 @@ impl Problem {
     /// The log refused the request at `slot`. `position` is the last known one in the queue.
     pub(crate) fn from_refusal(refusal: Refusal, position: Option<u64>, slot: Slot) -> Self {
         let code = codes::of_refusal(&refusal);
-        let mut document = ProblemDetails::new(code, refusal.to_string());
+        let text = RefusalText::of(refusal.clone());
+        let mut document = ProblemDetails::new(code, text.detail);
+        document.kept_for = text.kept_for;
         document.slot = Some(slot);
         document.opens_in_ms = refusal.retry_after_ms();
         match &refusal {
@@ -240,8 +246,7 @@ impl Problem {
         if let Refusal::Held { .. } | Refusal::WaitTimeout { .. } = refusal {
             document.position = position;
         }
-        document.holders =
-            Vec::from_iter(refusal.into_holders().into_iter().map(BlockingHolder::new));
+        document.holders = Vec::from_iter(text.holders.into_iter().map(BlockingHolder::new));
         Self::Error(document)
     }
 

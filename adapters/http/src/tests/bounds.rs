@@ -22,7 +22,7 @@ fn a_field_that_can_not_be_used_is_named() {
         ("/v1/locks/a?ttl=499ms", "bad-value", "ttl"),
         ("/v1/locks/a?ttl=31d", "bad-value", "ttl"),
         ("/v1/locks/a?wait=soon", "bad-value", "wait"),
-        ("/v1/locks/a?wait=25h", "bad-value", "wait"),
+        ("/v1/locks/a?wait=31d", "bad-value", "wait"),
         ("/v1/locks/a?wait=none", "bad-value", "wait"),
         ("/v1/locks/a?mode=open", "bad-value", "mode"),
         ("/v1/locks/a?async=maybe", "bad-value", "async"),

@@ -29,7 +29,8 @@ rows! {
     "A grace period": GRACE_MS_MIN;
     "A minimum time (`at_least`)": TTL_MS_MAX;
     "A lock delay": LOCK_DELAY_MS_MAX;
-    "A claim's wait, or the notice of a revocation": WAIT_MS_MAX;
+    "A claim's wait": WAIT_MS_MAX;
+    "The notice of a revocation": NOTICE_MS_MAX;
     "A wait for events": WATCH_MS_MAX;
     "How long an `Idempotency-Key` is remembered": DEDUPE_MS;
     "Locks in a claim": CLAIM_KEYS_MAX, KEY_BYTES_MAX;
@@ -55,6 +56,7 @@ rows! {
     "Limits and overrides": LIMITS_MAX;
     "Items of all work queues": ZONE_ITEM_BYTES_MAX;
     "Kinds of waiting workers": SELECTORS_MAX;
+    "Kinds of waiting claims for pools": SELECTORS_MAX;
     "A selector": SELECTOR_BYTES_MAX, SELECTOR_TERMS_MAX, SELECTOR_DEPTH_MAX;
     "Pairs to sort by": ORDER_NAMES_MAX;
     "Rows on a page": PAGE_MAX;

@@ -213,18 +213,22 @@ fn successes() -> Vec<(&'static str, Response)> {
             "left once",
             json_ok_at_slot(SLOT, &ReleasedBody::of(&key, fence, false, 1)),
         ),
-        ("lock", lock_bodies::lock_state_response(&view(), SLOT)),
+        ("lock", lock_bodies::lock_state_response(&view(), &[], SLOT)),
         (
             "lock, lost",
-            lock_bodies::lock_state_response(&lost_lock(), SLOT),
+            lock_bodies::lock_state_response(&lost_lock(), &[], SLOT),
         ),
         (
             "lock, written",
-            lock_bodies::lock_state_response(&lock_with_value("10.0.0.7".into()), SLOT),
+            lock_bodies::lock_state_response(&lock_with_value("10.0.0.7".into()), &[], SLOT),
         ),
         (
             "lock, written in no text",
-            lock_bodies::lock_state_response(&lock_with_value(Bytes::from_static(b"\xff\0")), SLOT),
+            lock_bodies::lock_state_response(
+                &lock_with_value(Bytes::from_static(b"\xff\0")),
+                &[],
+                SLOT,
+            ),
         ),
         (
             "written",

@@ -45,6 +45,8 @@ const CASES: &[&str] = &[
     "POST locks/a; POST locks/a?wait=1h&async=true; * DELETE tickets/<ticket>; POST locks/a?wait=1h&async=true",
     "POST locks/a?ttl=1h; * PATCH locks/a?adopt=true; POST locks/b",
     "POST locks/a; * POST claims:withdraw; POST locks/b",
+    "POST locks/a; * POST locks/a?detached=true&owner=o&ttl=1h => DELETE bookings?lock=a&owner=o",
+    "POST locks/a; * DELETE bookings?lock=a&owner=o => POST locks/a?detached=true&owner=o&ttl=1h",
     "* POST sessions => DELETE sessions/<session>",
     "POST sessions; * DELETE sessions/<session>; POST sessions",
     "POST sessions; * POST sessions/<session>:kill?hard=true&reason=x; POST sessions",

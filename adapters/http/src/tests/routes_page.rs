@@ -19,7 +19,7 @@ In the examples, `…` stands for a value that varies, and a variable such as `$
 /// The title of each section, and the resources whose routes it describes.
 const SECTIONS: &[(&str, &[&str])] = &[
     ("Locks", &["locks"]),
-    ("Waiting claims", &["tickets", "claims"]),
+    ("Waiting claims", &["tickets", "bookings", "claims"]),
     ("Sessions", &["sessions"]),
     ("Limits", &["limits"]),
     ("Work queues", &["queues"]),

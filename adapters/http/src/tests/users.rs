@@ -306,7 +306,9 @@ fn allowed(operation: &str) -> [bool; 4] {
         "listGroups" | "setGroupAddress" | "moveZones" | "cancelMove" | "forgetGroup" => {
             [false, false, false, true]
         }
-        "editLabels" | "pushItem" | "takeItem" | "withdrawClaim" => [false, true, false, true],
+        "editLabels" | "pushItem" | "takeItem" | "withdrawClaim" | "cancelBooking" => {
+            [false, true, false, true]
+        }
         "editTaints" => [false, true, true, true],
         "listZones" | "showZone" | "removeZone" => [false, false, false, true],
         "putLimit" | "removeLimit" | "putOverride" | "removeOverride" => {
@@ -370,7 +372,10 @@ fn every_operation_is_allowed_exactly_to_users_with_the_right() {
             for (user, is_allowed) in users.iter().zip(allowed(operation.id)) {
                 let mut headers: Vec<&str> = headers.iter().map(String::as_str).collect();
                 headers.extend([user, "content-type: application/json"]);
-                let address = format!("{address}?explain=true");
+                let address = match operation.id {
+                    "cancelBooking" => format!("{address}?explain=true&owner=ann&lock=a"),
+                    _ => format!("{address}?explain=true"),
+                };
                 let is_query = method == Method::GET;
                 let address = match is_query {
                     true => address.trim_end_matches("?explain=true"),

@@ -108,3 +108,37 @@ fn searches_spread_over_a_large_pool_and_cost_as_much_as_in_a_small_one() {
         assert!(named.len() > 1800, "{}", named.len());
     }
 }
+
+#[test]
+fn locks_without_labels_are_neither_found_nor_visited() {
+    let read = |lab: &Lab| {
+        let all = PermittedLocks::ALL;
+        let reader = QueryReader::new(&lab.0, ZoneId::new(0), &all, ClusterTime::ZERO);
+        let listing = Listing {
+            labels: Selector::parse("kind=android").ok(),
+            limit: 1000,
+            ..Listing::default()
+        };
+        let mut budget = ReadBudget::new(usize::MAX);
+        let page =
+            reader.poll_lock_list(&listing, None, &mut QueryProgress::default(), &mut budget);
+        let searches = Vec::from_iter((0..10).map(|seed| lab.search_pool(false, seed, usize::MAX)));
+        (page, budget.spent(), searches)
+    };
+    for device_count in [10, 100] {
+        let mut lab = Lab::with_devices(device_count);
+        let before = read(&lab);
+        for number in 0..500 {
+            lab.apply(Operation::Write(Write {
+                key: Key::from_path(&(device(number) + "/result")).unwrap(),
+                fence: None,
+                expect: None,
+                value: Some("done".into()),
+                labels: None,
+                taints: None,
+            }));
+        }
+        assert_eq!(lab.0.metadata_len(), device_count + 500);
+        assert_eq!(read(&lab), before);
+    }
+}

@@ -8,14 +8,19 @@ use std::hash::{BuildHasher, RandomState};
 use tenure_core::base::hash::hash64_seeded;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
-use tenure_core::protocol::key::{Key, encode_path_prefix};
+use tenure_core::protocol::command::RetryIdentity;
+use tenure_core::protocol::key::{Key, KeyKind, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
-use tenure_core::query::{LockView, PoolSearch, Selector};
+use tenure_core::protocol::pool::Pool;
+use tenure_core::query::{PoolSearch, RequestState, Selector};
+
+const NO_MATCH: &str = "no lock matches: only locks that are in use, or have labels, can be found";
 
 /// The locks of a claim.
 pub(crate) struct Candidates {
     pub(crate) locks: LockSet,
     pub(crate) search_hash: Option<u64>,
+    pub(crate) pool: Option<Box<Pool>>,
     /// Those that a search has found tainted. The lock after each would get its turns too.
     tainted: Vec<Key>,
 }
@@ -25,16 +30,18 @@ impl From<LockSet> for Candidates {
         Self {
             locks,
             search_hash: None,
+            pool: None,
             tainted: Vec::new(),
         }
     }
 }
 
-/// The locks that match the request, as this server knows them. The claim names exactly these, even
-/// if others match later.
+/// The locks that a claim with a search names. A retry names those of its ticket or grant, and does not
+/// search: waiting clients ask again every few seconds, and the labels may have changed.
 pub(crate) async fn find_candidate_locks(
     context: &Context,
     claim: &mut ClaimParams,
+    client: RetryIdentity,
 ) -> Result<Candidates, Problem> {
     let mode = resolve_lock_mode(claim.sharing_params())?;
     if !has_search_fields(claim) {
@@ -54,25 +61,78 @@ pub(crate) async fn find_candidate_locks(
         seed: random_number(),
     };
     let wanted = claim.lock_count.map_or(1, usize::from);
-    let mut found = search_locks(context, &search, true).await?;
-    if found.iter().filter(|it| it.card.is_none()).count() < wanted {
-        // The client may have written the labels a moment ago at another server, so ask the leader too.
-        found = search_locks(context, &search, false).await?;
-    }
-    if (1..wanted).contains(&found.len()) {
-        return Err(Problem::not_found(
-            "fewer locks match than `count` asks for",
-        ));
-    }
-    let detail = "no lock matches: only locks that are in use, or have labels, can be found";
-    let locks = LockSet::alike(found.iter().map(|it| it.key.clone()), mode);
-    let locks = locks.map_err(|_| Problem::not_found(detail))?;
-    let tainted = found.into_iter().filter(|it| it.card.is_some());
+    let found = find_enough_locks(context, &search, client, wanted).await?;
     Ok(Candidates {
-        locks,
+        locks: LockSet::alike(found.keys, mode).map_err(|_| Problem::not_found(NO_MATCH))?,
         search_hash: Some(search_hash(&search)),
-        tainted: tainted.map(|it| it.key).collect(),
+        pool: search
+            .labels
+            .and_then(|labels| build_pool(labels, search.prefix, search.selector)),
+        tainted: found.tainted,
     })
+}
+
+/// `None` if the labels also match locks that have none.
+pub(crate) fn build_pool(
+    labels: Selector,
+    prefix: Bytes,
+    selector: Option<Selector>,
+) -> Option<Box<Pool>> {
+    Some(Box::new(Pool {
+        prefix,
+        selector,
+        ..Pool::with_labels(labels)?
+    }))
+}
+
+async fn find_enough_locks(
+    context: &Context,
+    search: &PoolSearch,
+    client: RetryIdentity,
+    wanted: usize,
+) -> Result<FoundLocks, Problem> {
+    let (state, _) = context.request_state(client, true).await?;
+    if let Some(known) = FoundLocks::of_earlier_attempt(&state, wanted) {
+        return Ok(known);
+    }
+    let mut found = search_locks(context, search, true).await?;
+    if found.keys.len() - found.tainted.len() < wanted {
+        // The client may have written the labels a moment ago at another server, so ask the leader too.
+        found = search_locks(context, search, false).await?;
+    }
+    if found.keys.len() >= wanted {
+        return Ok(found);
+    }
+    // The status 404 says that no attempt has had an effect.
+    match context.request_state(client, false).await? {
+        (RequestState::Ended(refusal), slot) => Err(Problem::from_refusal(refusal, None, slot)),
+        (state, _) => FoundLocks::of_earlier_attempt(&state, wanted).ok_or_else(|| {
+            Problem::not_found(match found.keys.len() {
+                0 => NO_MATCH,
+                _ => "fewer locks match than `count` asks for",
+            })
+        }),
+    }
+}
+
+struct FoundLocks {
+    keys: Vec<Key>,
+    /// Those of them with taints that the claim does not tolerate.
+    tainted: Vec<Key>,
+}
+
+impl FoundLocks {
+    fn of_earlier_attempt(state: &RequestState, wanted: usize) -> Option<Self> {
+        let RequestState::Live(keys) = state else {
+            return None;
+        };
+        // Otherwise the key belongs to another claim, and the log will say so.
+        let fits = keys.len() >= wanted && keys.iter().all(|it| it.kind() == KeyKind::Plain);
+        fits.then(|| Self {
+            keys: keys.clone(),
+            tainted: Vec::new(),
+        })
+    }
 }
 
 /// A hash of what the client has written, which is the same at each server.
@@ -98,10 +158,16 @@ async fn search_locks(
     context: &Context,
     search: &PoolSearch,
     is_stale: bool,
-) -> Result<Vec<LockView>, Problem> {
+) -> Result<FoundLocks, Problem> {
     let query = Query::Pool(Box::new(search.clone()));
     match context.query_node(query.into_request(is_stale)).await? {
-        Reply::Locks { page, .. } => Ok(page.locks),
+        Reply::Locks { page, .. } => {
+            let tainted = page.locks.iter().filter(|it| it.card.is_some());
+            Ok(FoundLocks {
+                tainted: tainted.map(|it| it.key.clone()).collect(),
+                keys: page.locks.into_iter().map(|it| it.key).collect(),
+            })
+        }
         reply => Err(reply_to_problem(reply)),
     }
 }

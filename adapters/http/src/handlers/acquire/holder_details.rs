@@ -1,4 +1,5 @@
-//! Looks up what the log's answers do not tell about a holder. If that fails, the answer goes without it.
+//! Looks up what the log's answers do not tell about a holder or waiter. If that fails, the answer goes
+//! without it.
 
 use crate::context::Context;
 use crate::response::problem::Problem;
@@ -6,7 +7,7 @@ use std::time::Duration;
 use tenure_core::base::ids::Fence;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
-use tenure_core::query::LockView;
+use tenure_core::query::{LockView, WaiterNames};
 use tenure_rt::clock;
 
 /// Three lookups must not use up the 2 s for which a library waits for an answer.
@@ -21,6 +22,21 @@ async fn find_holder(context: &Context, fence: Fence, is_stale: bool) -> Option<
     {
         Reply::Locks { mut page, .. } => page.locks.pop(),
         _ => None,
+    }
+}
+
+/// The users and owners of the waiters in a view that this server has just given.
+pub(crate) async fn find_waiter_names(context: &Context, view: &LockView) -> Vec<WaiterNames> {
+    if view.waiters.is_empty() {
+        return Vec::new();
+    }
+    let key = view.key.clone();
+    match context
+        .query_node(Query::WaiterNames { key }.into_request(true))
+        .await
+    {
+        Ok(Reply::WaiterNames(names)) => names,
+        _ => Vec::new(),
     }
 }
 

@@ -1,12 +1,13 @@
 //! What a claim asks for: its locks, and how long they last.
 
 use crate::context::Context;
+use crate::context::retry_identity::require_sequence_number;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::request::params::{ClaimParams, SharingParams, TtlParam, resolve_lock_mode};
 use crate::response::problem::{Problem, reject_field_if};
 use bytes::Bytes;
 use std::time::Duration;
-use tenure_core::base::limits::TTL_MS_DEFAULT;
+use tenure_core::base::limits::{TTL_MS_DEFAULT, WAIT_MS_MAX};
 use tenure_core::base::token::Bound;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
@@ -63,6 +64,10 @@ impl ClaimParams {
         context: &Context,
     ) -> Result<Acquire, Problem> {
         let life = self.grant_lifetime()?;
+        let detached = self.detached.unwrap_or_default();
+        if detached {
+            self.check_booking_fields()?;
+        }
         let reentrant = self.reentrant.unwrap_or_default();
         let detail = "only a lock of a session can be re-entrant";
         reject_field_if(reentrant && life != Lifetime::Session, "reentrant", detail)?;
@@ -92,17 +97,49 @@ impl ClaimParams {
             any: any_of::first_candidate_index(context, &self, &candidates)?,
             parts: candidates.locks,
             search_hash: candidates.search_hash,
-            pool: None,
-            detached: false,
+            pool: candidates.pool,
+            detached,
             count: self.lock_count.filter(|count| *count != 1),
             value: value.cloned().map(Bytes::from),
             owner: self.owner.map(Bytes::from),
-            wait_ms: self.wait.map_or(0, ParsedDuration::as_ms),
+            wait_ms: self.wait.map_or(
+                if detached { WAIT_MS_MAX } else { 0 },
+                ParsedDuration::as_ms,
+            ),
             holder: Bytes::from(self.holder.unwrap_or_else(unnamed)),
             reentrant,
             delay_ms: self.lock_delay.map_or(0, ParsedDuration::as_ms),
             priority: self.priority.unwrap_or_default(),
             tolerates: self.tolerates.unwrap_or_default(),
+        })
+    }
+
+    fn check_booking_fields(&self) -> Result<(), Problem> {
+        if self.owner.is_none() {
+            let detail =
+                "a detached claim gets no token: name the `owner` that will release the lock";
+            return Err(Problem::missing_field("owner", detail));
+        }
+        if self.expires.is_none() && !matches!(self.ttl, Some(TtlParam::For(_))) {
+            let detail = "a detached claim needs a duration as `ttl` or `expires`";
+            return Err(Problem::missing_field("ttl", detail));
+        }
+        Ok(())
+    }
+
+    /// How the log recognizes a retry of the claim.
+    pub(crate) async fn retry_identity(&self, context: &Context) -> Result<RetryIdentity, Problem> {
+        let client = context
+            .retry_identity(self.session, self.seq, self.done_through)
+            .await?;
+        if self.session.is_some() {
+            let detail = "a lock of a session needs no key: the secret of the session proves it";
+            reject_field_if(self.public_key.is_some(), "public_key", detail)?;
+            require_sequence_number(client)?;
+        }
+        Ok(match (client, &self.public_key) {
+            (RetryIdentity::Key(id), Some(key)) => RetryIdentity::Key(id.bound_to(key)),
+            (client, _) => client,
         })
     }
 

@@ -181,7 +181,7 @@ impl Context {
     /// Asks the node for the position. So a client also learns if the node hangs, or serves no clients.
     async fn update_position(&self, waiting: &mut WaitingCall) -> Result<(), Problem> {
         let ticket = waiting.ticket;
-        let query = ClientRequest::Stale(Query::Position { ticket });
+        let query = ClientRequest::Stale(Query::BarePosition { ticket });
         match self.for_internal_query().query_node(query).await? {
             Reply::Position { place, slot, .. } => {
                 waiting.position = place.map(|it| it.position).or(waiting.position);
@@ -250,6 +250,12 @@ pub(crate) fn claim_result_response(
                 .with_warnings(warnings);
             Ok(lock_bodies::grant_response(&body, slot))
         }
+        (Answer::BookingQueued { ticket, position }, _) => Ok(lock_bodies::ticket_response(
+            ticket,
+            Some(position),
+            true,
+            slot,
+        )),
         (Answer::Refused(refusal), _) => Err(Problem::from_refusal(refusal, position, slot)),
         (answer, _) => Err(answer_to_problem(answer, slot)),
     }

@@ -8,8 +8,10 @@ use crate::handlers::lock_bodies::{ConvertedBody, RenewedBody};
 use crate::request::params::{SharingParams, TtlParam, requests};
 use crate::response::json_document::json_ok_at_slot;
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use tenure_core::base::ids::Slot;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::ClientRequest;
+use tenure_core::node::output::Failure;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
@@ -17,7 +19,7 @@ use tenure_core::protocol::lock_set::LockSet;
 
 requests! {
     /// A renewal, a conversion or an adoption.
-    UpdateParams { token, signature, session, seq, done_through, ttl, follows, mode, permits, capacity, all, wait, owner, adopt }
+    UpdateParams { token, signature, session, seq, done_through, ttl, follows, shorten, mode, permits, capacity, all, wait, owner, adopt }
 }
 
 /// Chooses the operation by the fields of the request.
@@ -32,6 +34,11 @@ pub(crate) async fn update_grant(context: Context, mut fields: Box<UpdateParams>
     if !converts && !adopts {
         return renew(context, fields).await;
     }
+    reject_field_if(
+        fields.shorten == Some(true),
+        "shorten",
+        "only a renewal can shorten a lease",
+    )?;
     let detail = "a conversion or an adoption needs the token";
     reject_field_if(fields.owner.is_some(), "owner", detail)?;
     if adopts {
@@ -49,7 +56,7 @@ async fn renew(context: Context, mut fields: Box<UpdateParams>) -> HandlerResult
     reject_field_if(fields.wait.is_some(), "wait", "a renewal never waits")?;
     // A renewal is never answered from a stored result (rule 15), so the client's key is not passed
     // on. An invalid key is an error here as well.
-    context
+    let client = context
         .retry_identity(fields.session, fields.seq, fields.done_through)
         .await?;
     let detail = "`follows` needs the `ttl` to which the lease is shortened";
@@ -58,6 +65,13 @@ async fn renew(context: Context, mut fields: Box<UpdateParams>) -> HandlerResult
         "follows",
         detail,
     )?;
+    let shortens = fields.shorten == Some(true) && fields.follows.is_none();
+    let detail = "`shorten` needs the `ttl` to which the lease is shortened";
+    reject_field_if(shortens && fields.ttl.is_none(), "shorten", detail)?;
+    if shortens && !matches!(client, RetryIdentity::Key(_)) {
+        let detail = "`shorten` needs a new key, so that a late copy can't undo a later renewal";
+        return Err(Problem::missing_field("Idempotency-Key", detail));
+    }
     let mut warnings = Vec::new();
     let context = context.with_previous_renewal(fields.follows);
     let ttl_ms = fields.ttl.map(renewal_ttl_ms).transpose();
@@ -72,7 +86,10 @@ async fn renew(context: Context, mut fields: Box<UpdateParams>) -> HandlerResult
         proof,
         ttl_ms: ttl_ms?,
     };
-    let decided = context.submit_change(RetryIdentity::None, request).await?;
+    let decided = match shortens {
+        true => Box::pin(shorten_lease(&context, client, request)).await?,
+        false => context.submit_change(RetryIdentity::None, request).await?,
+    };
     respond!(decided, Answer::Renewed { fence, ttl_ms, revoked_ms, renewal, remaining_ms } => {
         if let (Some(_), Some(_), Some(number)) = (fields.ttl, remaining_ms, renewal) {
             warnings.push(format!(
@@ -82,6 +99,37 @@ async fn renew(context: Context, mut fields: Box<UpdateParams>) -> HandlerResult
         }
         RenewedBody::of(&context.lock_key(), fence, ttl_ms, revoked_ms, renewal, remaining_ms, warnings)
     })
+}
+
+/// Renews twice: the first renewal tells the number that the second one follows.
+///
+/// If no copy is done after the first renewal, the client has had no answer yet. So its next renewal comes
+/// later, and either outdates that number or follows the second renewal.
+async fn shorten_lease(
+    context: &Context,
+    client: RetryIdentity,
+    request: ClientRequest,
+) -> Result<(Answer, Slot), Problem> {
+    let marker = context.request_marker(client, "shorten");
+    let mut decided = context
+        .submit_change(RetryIdentity::None, request.clone())
+        .await?;
+    if let Answer::Renewed {
+        renewal,
+        remaining_ms: Some(_),
+        ..
+    } = decided.0
+        && context.find_done_copy(marker).await?.is_none()
+    {
+        let following = context.clone().with_previous_renewal(renewal);
+        decided = following
+            .submit_change(RetryIdentity::None, request)
+            .await?;
+    }
+    // The lease has changed, so an error must not say that nothing was applied.
+    let marked = context.mark_as_done(marker).await;
+    marked.map_err(|_| Problem::from_failure(&Failure::Unknown))?;
+    Ok(decided)
 }
 
 fn renewal_ttl_ms(ttl: TtlParam) -> Result<u64, Problem> {

@@ -24,9 +24,9 @@ use tenure_core::base::ids::{Fence, ItemId, NodeId, RequestSeq, TicketId, Versio
 use tenure_core::base::limits::{
     ADDRESS_BYTES_MAX, CLAIM_KEYS_MAX, FIXED_MS_MAX, HOLDER_BYTES_MAX, ITEM_BYTES_MAX,
     ITEM_DELAY_MS_MAX, LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX,
-    MOVE_PAUSE_MS_MAX, NAME_BYTES_MAX, OWNER_BYTES_MAX, PAGE_MAX, PERMITS_MAX, PRINCIPAL_BYTES_MAX,
-    PRIORITY_MAX, RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX, TAGS_BYTES_MAX,
-    TTL_MS_MAX, VALUE_BYTES_MAX, WAIT_MS_MAX, ZONE_NAME_BYTES_MAX,
+    MOVE_PAUSE_MS_MAX, NAME_BYTES_MAX, NOTICE_MS_MAX, OWNER_BYTES_MAX, PAGE_MAX, PERMITS_MAX,
+    PRINCIPAL_BYTES_MAX, PRIORITY_MAX, RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
+    TAGS_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{
@@ -189,6 +189,8 @@ fields! {
     r#async: bool = FLAG, Flag, "true", "If the claim has to wait, answer 202 at once, with a `ticket` to poll. Needs an `Idempotency-Key` or `seq`.";
     ask_again: ParsedDuration = Checked(duration::parse_ask_again), Duration, "2s",
         "Answer 202 if the claim still waits after this time, 10 ms to 50 s. Repeat the request within 4 s, with the same `Idempotency-Key`. When the claim's turn comes after more than 250 ms, the open request gets 202 with position 0, and the next request gets the lock. Earlier repeats at the same server write nothing to the log.";
+    detached: bool = FLAG, Flag, "true",
+        "Book when free: if the claim has to wait, answer 202, and grant it later without a client. For one lock or `labels`. Needs `owner`, and `ttl` or `expires`. `wait` defaults to `30d`.";
     lock_delay: ParsedDuration = Checked(duration::parse_bounded_duration::<LOCK_DELAY_MS_MAX>), Duration, "5s",
         "How long the lock stays closed after its holder has lost it; at most 60 s.";
     priority: u8 = Custom(parsers::parse_count), Number(0, PRIORITY_MAX as u64), "0",
@@ -206,7 +208,9 @@ fields! {
     done_through: RequestSeq = SEQ, Number(0, u64::MAX), "0",
         "The client has the answers to all requests up to this number. Default: the one before `seq`. A client with concurrent requests must set it, or gets `forgotten`.";
     follows: u32 = Custom(parsers::parse_count), Number(0, u32::MAX as u64), "0",
-        "The `renewal` of the last answer, or 0 after the grant. Only with it does a shorter `ttl` move the end of the lease earlier.";
+        "The `renewal` of the last answer, or 0 after the grant. Only with it, or with `shorten`, does a shorter `ttl` move the end of the lease earlier.";
+    shorten: bool = FLAG, Flag, "true",
+        "Let `ttl` move the end of the lease earlier. Needs an `Idempotency-Key`. Repeat the request until it is answered before you renew again, or a late copy may shorten that renewal.";
     reentrant: bool = FLAG, Flag, "true", "The session can take the lock again while it holds it.";
     deadlines: bool = FLAG, Flag, "true",
         "With `ttl=connection`: each line after the grant has `deadline_ms`, for how long after the client sent its request the lock is held, even if the connection ends.";
@@ -237,7 +241,7 @@ fields! {
     by: String = Custom(parsers::parse_bounded_text), Text(HOLDER_BYTES_MAX), "olga",
         "The operator's name, for people. Default: the client's IP address. With an API key, it is always the user's name.";
     hard: bool = FLAG, Flag, "true", "Required, as a confirmation: the lock is taken although its holder may still rely on it.";
-    after: ParsedDuration = Checked(duration::parse_bounded_duration::<WAIT_MS_MAX>), Duration, "10m", "How long the holder has to finish; at most 24 h.";
+    after: ParsedDuration = Checked(duration::parse_bounded_duration::<NOTICE_MS_MAX>), Duration, "10m", "How long the holder has to finish; at most 24 h.";
     sort: Order = ORDER,
         Text(NAME_BYTES_MAX), "-till", "Sort by the values of these pairs, by `waiting()`, by `random(NUMBER)`, or by `round-robin(NAME)`, which begins after that lock.";
     limit: usize = Custom(parsers::parse_count), Number(1, PAGE_MAX as u64), "10", "The maximum number of entries. Default: 100.";

@@ -150,7 +150,11 @@ pub(super) fn parse_owner(field: &FieldSpec, value: RawField<'_>) -> Result<Stri
 
 fn check_length(bytes_max: usize, field: &FieldSpec, text: String) -> Result<String, Problem> {
     if text.len() > bytes_max {
-        let detail = format!("it has {} bytes; the maximum is {bytes_max}", text.len());
+        let detail = format!(
+            "`{}` has {} bytes; the maximum is {bytes_max}",
+            field.name(),
+            text.len()
+        );
         return Err(Problem::bad_value(field.name(), detail));
     }
     Ok(text)

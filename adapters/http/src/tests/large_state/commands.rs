@@ -48,6 +48,7 @@ pub(super) fn send_all(large: &mut LargeState) {
         let mut sender = Sender { large, count, sent };
         sender.grants();
         sender.handovers();
+        sender.bookings();
         sender.waiters();
         sender.freezes();
         sender.sessions();
@@ -307,6 +308,29 @@ impl Sender<'_> {
         self.request("withdraw", |n| ClientRequest::Withdraw {
             claim: RequestId::new((count + n) as u128),
         });
+    }
+
+    fn bookings(&mut self) {
+        let owner = |n| Bytes::from(format!("tester-{n}"));
+        let before = self.large.rig.machine().tickets_len();
+        self.request("book when free", |n| {
+            ClientRequest::Acquire(Acquire {
+                owner: Some(owner(n)),
+                detached: true,
+                wait_ms: LONG_MS,
+                ..Acquire::of(
+                    LockSet::one(key("busy"), Mode::Exclusive),
+                    Lifetime::Lease { ttl_ms: LONG_MS },
+                )
+            })
+        });
+        assert_eq!(self.large.rig.machine().tickets_len(), before + self.count);
+        self.request("cancel a booking", |n| ClientRequest::CancelBooking {
+            owner: owner(n),
+            key: Some(key("busy")),
+            pool: None,
+        });
+        assert_eq!(self.large.rig.machine().tickets_len(), before);
     }
 
     fn handovers(&mut self) {

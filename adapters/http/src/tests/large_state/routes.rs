@@ -86,6 +86,8 @@ const CALLS: &[(Cost, &str)] = &[
     (Sliced, "GET /v1/tickets/<last>"),
     (Point, "DELETE /v1/tickets/<last>"),
     (Point, "POST /v1/claims:withdraw"),
+    (Point, "POST /v1/locks/busy?detached=true&owner=ann&ttl=1h"),
+    (Point, "DELETE /v1/bookings?lock=busy&owner=ann"),
     (Sliced, "GET /v1/events?prefix=none"),
     (Point, "GET /v1/history"),
     (Sliced, "GET /v1/history/grants?at=now&limit=1000"),
