@@ -102,6 +102,10 @@ fn the_permission_is_refused_while_a_server_could_not_read_it() {
     });
     members.kill(1);
     members.start(1);
+    // The other server may still lead, and so name a leader before this one listens.
+    wait_until("it listens", || {
+        Http::connect(members.http(1), PATIENCE).is_ok()
+    });
     members.leader(PATIENCE);
     let mut http = Http::connect(members.http(1), PATIENCE).expect("it listens");
     let answer = http.request("POST", "/v1/users?user=nightly&right=backup", &[], PATIENCE);
