@@ -63,6 +63,7 @@ fn append_event(records: &mut Vec<u8>, kind: LockEventKind, slot: u64, began: u6
         holder: &format!("runner-{}", began % 200).into_bytes(),
         user: b"ci",
         owner: b"",
+        pool: b"",
         by: b"",
         reason: b"",
     };

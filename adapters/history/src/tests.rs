@@ -85,6 +85,7 @@ fn lock_record<'a>(
         holder: b"worker-7@build-host",
         user: b"ci",
         owner: b"",
+        pool: b"",
         by: b"",
         reason: b"",
     }

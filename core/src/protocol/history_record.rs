@@ -18,6 +18,8 @@ use serde::{Deserialize, Serialize, Serializer};
 
 /// Announces an owner's name before a record. No record begins with it, since no entry has slot zero.
 const OWNER_MARK: u8 = 0;
+/// Announces the selector of a pool, before the owner. An empty owner is never written.
+const POOL_MARK: [u8; 2] = [OWNER_MARK, 0];
 
 /// One event in the history. All servers record the same ones, in the same order.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Serialize, Deserialize)]
@@ -41,6 +43,10 @@ pub struct HistoryRecord<'a> {
     /// The owner of the claim, from the fifth level on. Empty if there is none.
     #[serde(skip)]
     pub owner: &'a [u8],
+    /// For a wait for a pool, from the sixth level on: the selector of its labels. Otherwise empty.
+    /// Such a wait may begin and end at different devices.
+    #[serde(skip)]
+    pub pool: &'a [u8],
     /// The name of the operator who caused the event.
     #[serde(serialize_with = "serialize_bytes")]
     pub by: &'a [u8],
@@ -182,6 +188,7 @@ impl HistoryRecord<'_> {
             holder: &[],
             user: &[],
             owner: &[],
+            pool: &[],
             by: &[],
             reason: &[],
         }
@@ -189,6 +196,11 @@ impl HistoryRecord<'_> {
 
     /// Appends the encoded record to `records`.
     pub fn append_to(&self, records: &mut Vec<u8>) {
+        if !self.pool.is_empty() {
+            let written =
+                postcard::serialize_with_flavor(&(POOL_MARK, self.pool), VecAppender(records));
+            assert!(written.is_ok(), "bytes can always be encoded");
+        }
         let to = VecAppender(records);
         let written = match self.owner {
             [] => postcard::serialize_with_flavor(self, to),
@@ -339,15 +351,23 @@ impl<'a> Iterator for RecordReader<'a> {
     type Item = HistoryRecord<'a>;
 
     fn next(&mut self) -> Option<HistoryRecord<'a>> {
-        let mut from = postcard::Deserializer::from_bytes(self.0);
+        let (pool, rest): (&[u8], _) = match self.0.strip_prefix(&POOL_MARK) {
+            Some(marked) => postcard::take_from_bytes(marked).ok()?,
+            None => (&[], self.0),
+        };
+        let mut from = postcard::Deserializer::from_bytes(rest);
         let mut owner: &[u8] = &[];
-        if self.0.first() == Some(&OWNER_MARK) {
+        if rest.first() == Some(&OWNER_MARK) {
             u8::deserialize(&mut from).ok()?;
             owner = Deserialize::deserialize(&mut from).ok()?;
         }
         let record = HistoryRecord::deserialize(&mut from).ok()?;
         self.0 = from.finalize().ok()?;
-        Some(HistoryRecord { owner, ..record })
+        Some(HistoryRecord {
+            owner,
+            pool,
+            ..record
+        })
     }
 }
 
@@ -416,6 +436,7 @@ mod tests {
             holder: b"h",
             user: b"u",
             owner: b"",
+            pool: b"",
             by: b"b",
             reason: b"",
         }
@@ -449,6 +470,26 @@ mod tests {
             owned.append_to(&mut written);
             assert_eq!(written, whole);
             assert_eq!(Vec::from_iter(RecordReader::new(&whole)), [owned]);
+        }
+    }
+
+    #[test]
+    fn a_selector_precedes_the_record_and_its_owner() {
+        for owner in [&b""[..], b"o"] {
+            let plain = HistoryRecord {
+                owner,
+                ..record(HistoryEvent::Configured)
+            };
+            let of_pool = HistoryRecord {
+                pool: b"a=1",
+                ..plain
+            };
+            let mut whole = b"\x00\x00\x03a=1".to_vec();
+            plain.append_to(&mut whole);
+            let mut written = Vec::new();
+            of_pool.append_to(&mut written);
+            assert_eq!(written, whole);
+            assert_eq!(Vec::from_iter(RecordReader::new(&whole)), [of_pool]);
         }
     }
 

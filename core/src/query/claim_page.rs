@@ -51,6 +51,8 @@ pub struct WaitPeriod {
     pub user: Bytes,
     /// The owner's name. Empty if there is none.
     pub owner: Bytes,
+    /// The selector of its pool, or empty. With a pool, the locks are those that it got, or else one candidate.
+    pub pool: Bytes,
     /// When the claim began to wait.
     pub began: TimeOfDay,
 }
@@ -124,11 +126,14 @@ impl ClaimPeriod for GrantPeriod {
 
 impl ClaimPeriod for WaitPeriod {
     fn text_bytes(&self) -> usize {
-        let row_bytes = |key: &Key| key.as_bytes().len() + self.holder.len();
+        let row_bytes = |key: &Key| key.as_bytes().len() + self.holder.len() + self.pool.len();
         self.locks.keys().map(row_bytes).sum()
     }
 
     fn merge(&mut self, later: Self) {
+        if !self.pool.is_empty() {
+            self.locks.retain(|_, it| it.end.is_some());
+        }
         for (key, wait) in later.locks {
             let is_skipped = wait
                 .end

@@ -306,6 +306,9 @@ impl QueryReader<'_> {
                 && self.is_lock_visible(lock, budget)
             {
                 locks.insert(Key::copied(lock), LockWait { mode, end: None });
+                if !wait.pool.is_empty() {
+                    break;
+                }
             }
         }
         (!locks.is_empty()).then(|| WaitPeriod {
@@ -313,6 +316,7 @@ impl QueryReader<'_> {
             holder: Bytes::copy_from_slice(wait.holder),
             user: Bytes::copy_from_slice(wait.user),
             owner: Bytes::copy_from_slice(wait.owner),
+            pool: Bytes::copy_from_slice(wait.pool),
             began: wait.began,
         })
     }

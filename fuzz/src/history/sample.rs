@@ -56,6 +56,7 @@ pub(super) fn records(grant: u64) -> Vec<u8> {
             owner: b"",
             by: b"",
             reason: b"",
+            pool: b"",
         };
         record.append_to(&mut records);
     }

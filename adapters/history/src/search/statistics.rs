@@ -201,6 +201,7 @@ impl ZoneView {
         let from = shortener.period.from;
         let mut later = LaterEnds {
             overlap: &mut counter.overlap,
+            waiting: &mut counter.waiting,
             filter,
             period: shortener.period,
             tickets: BTreeSet::new(),
@@ -211,10 +212,10 @@ impl ZoneView {
             .claims()
             .iter()
             .filter(|(_, wait)| wait.began < from);
-        later
-            .tickets
-            .extend(still_waiting.map(|(ticket, _)| *ticket));
-        let waiting_at_start = counter.waiting.count_at_start(later.tickets.into_iter());
+        let mut tickets = later.tickets;
+        tickets.extend(still_waiting.map(|(ticket, _)| *ticket));
+        let waiting_at_start = counter.waiting.count_at_start(tickets.into_iter());
+        counter.set_waiting_gauges(live);
         counter.finish(waiting_at_start, self.queue_len_before(filter, from))
     }
 
@@ -379,14 +380,27 @@ impl<'a> Counter<'a> {
         ticket: TicketId,
     ) {
         if let Some((_, since)) = record.ended_wait() {
+            if !record.pool.is_empty() {
+                self.waiting.on_pool_wait(ticket, since, self.totals.period);
+            }
             self.waiting
-                .on_left(ticket, since < self.totals.period.from);
+                .on_left(ticket, record.time, since < self.totals.period.from);
             self.add_lock_wait(record.lock, event.elapsed_ms);
-        } else {
-            self.waiting.on_waits(ticket);
+        } else if record.pool.is_empty() {
+            self.waiting.on_waits(ticket, record.time);
         }
-        let increase = self.waiting.increase();
-        set_gauge(&mut self.step_at(record.time).waiting, increase);
+    }
+
+    fn set_waiting_gauges(&mut self, live: &LiveClaims) {
+        let mut waiting = std::mem::take(&mut self.waiting);
+        for (ticket, wait) in live.waits.claims() {
+            if !wait.pool.is_empty() {
+                waiting.on_pool_wait(*ticket, wait.began, self.totals.period);
+            }
+        }
+        for (time, increase) in waiting.into_increases() {
+            set_gauge(&mut self.step_at(time).waiting, increase);
+        }
     }
 
     fn count_grant(&mut self, record: &HistoryRecord<'_>, event: RecordedLockEvent) {

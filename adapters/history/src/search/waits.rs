@@ -53,6 +53,7 @@ impl WaitCollector<'_> {
                 holder: Bytes::copy_from_slice(record.holder),
                 user: Bytes::copy_from_slice(record.user),
                 owner: Bytes::copy_from_slice(record.owner),
+                pool: Bytes::copy_from_slice(record.pool),
                 began: ended.earliest_start,
             };
             self.page.add(ended.tickets.min, period);

@@ -6,6 +6,7 @@ use crate::format::frame::{decode_frame, encode_frame, frame_len};
 use crate::format::summary::EndedWaits;
 use tenure_core::base::ids::TicketId;
 use tenure_core::protocol::claim_outcome::Outcome;
+use tenure_core::query::{LockWait, WaitPeriod};
 
 /// The slots at which a wait began and ended. Its ticket is its index plus one.
 type Wait = std::ops::Range<u64>;
@@ -103,6 +104,103 @@ fn statistics_count_failed_waits_and_those_that_outlast_the_period() {
     );
     let steps = Vec::from_iter(found.steps.iter().map(|it| (it.waiting, it.failed_waits)));
     assert_eq!(steps, [(3, 1), (2, 0)]);
+}
+
+/// Each wait begins at the device `a`, and gets `b` and `c`.
+fn log_with_pool_waits(waits: &[Wait]) -> Log {
+    let mut log = Log::random(1, 100, 0, 1);
+    let mut add = |record: HistoryRecord<'_>| {
+        let entry = &mut log.entries[record.slot.get() as usize - 1];
+        HistoryRecord {
+            pool: b"os=13",
+            ..record
+        }
+        .append_to(entry);
+    };
+    for (ticket, wait) in (1..).zip(waits) {
+        let claim = Claim::Ticket(TicketId::new(ticket as u64));
+        add(lock_record(
+            wait.start,
+            LockEventKind::Waits,
+            claim,
+            &key("a"),
+            0,
+        ));
+        for device in ["b", "c"] {
+            let bytes = left(ticket, wait, &key(device), Some(Outcome::Granted));
+            RecordReader::new(&bytes).for_each(&mut add);
+        }
+    }
+    log
+}
+
+#[test]
+fn a_wait_for_a_pool_counts_once_and_only_for_the_devices_that_it_got() {
+    let store = log_with_pool_waits(&[5..15, 12..25, 14..16, 45..70])
+        .stored()
+        .1;
+    let period = Period {
+        from: point(10).time,
+        to: point(50).time,
+    };
+    for (scope, count, waiting) in [
+        (all_locks(), 4, [3, 1, 0, 1]),
+        (Scope::Lock(key("b")), 4, [3, 1, 0, 1]),
+        (Scope::Lock(key("a")), 0, [0; 4]),
+    ] {
+        let filter = Filter::unrestricted(scope);
+        let found =
+            store
+                .view(ZONE)
+                .statistics(&filter, period, 4, &LiveClaims::default(), TimeOfDay::MAX);
+        assert_eq!(found.overlap.waited.count, count);
+        assert_eq!(
+            Vec::from_iter(found.steps.iter().map(|it| it.waiting)),
+            waiting
+        );
+    }
+}
+
+#[test]
+fn a_live_wait_for_a_pool_counts_until_the_history_has_its_end() {
+    let store = log_with_pool_waits(&[12..25, 80..90]).stored().1;
+    let mut live = LiveClaims::default();
+    for ticket in [1, 3] {
+        let wait = WaitPeriod {
+            locks: [(
+                key("a"),
+                LockWait {
+                    mode: Mode::Exclusive,
+                    end: None,
+                },
+            )]
+            .into(),
+            pool: "os=13".into(),
+            began: point(12).time,
+            ..WaitPeriod::default()
+        };
+        live.waits.add(TicketId::new(ticket), wait);
+    }
+    let filter = Filter::unrestricted(all_locks());
+    let period = Period {
+        from: point(10).time,
+        to: point(50).time,
+    };
+    let found = store
+        .view(ZONE)
+        .statistics(&filter, period, 2, &live, TimeOfDay::MAX);
+    assert_eq!(
+        Vec::from_iter(found.steps.iter().map(|it| it.waiting)),
+        [2, 1]
+    );
+    let page = store
+        .view(ZONE)
+        .find_waits(&filter, Period::ALWAYS, live.waits);
+    for ticket in [1, 2] {
+        let wait = &page.claims()[&TicketId::new(ticket)];
+        assert_eq!(wait.pool, "os=13");
+        assert!(wait.locks.keys().eq(&[key("b"), key("c")]));
+    }
 }
 
 /// Servers before 0.3 write neither outcomes nor the waits in the head of a block.

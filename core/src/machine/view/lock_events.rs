@@ -16,9 +16,9 @@ use crate::machine::Machine;
 use crate::machine::store::records::{Grant, Lock, Ticket};
 use crate::machine::view::history::explanation::Explanation;
 use crate::machine::view::history::recorder::HistoryRecorder;
-use crate::protocol::claim_outcome::EventDetails;
+use crate::protocol::claim_outcome::{EventDetails, Outcome};
 use crate::protocol::command::{Cause, Command, Mode, Write};
-use crate::protocol::history_record::Claim;
+use crate::protocol::history_record::{Claim, HistoryRecord};
 use crate::protocol::key::{Key, is_limit_counter};
 use crate::protocol::lock_event::{EventId, LockEventKind};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -457,14 +457,17 @@ impl Machine {
         });
     }
 
-    /// Records an event for all locks of a waiting claim.
+    /// Records the start or the end of a wait, for all its locks. On disk, a wait for a pool has it only
+    /// for the devices that it gets, or else for one candidate, whose readers can then see the wait.
     pub(in crate::machine) fn record_ticket_event(
         &mut self,
         at: Ref<Ticket>,
         kind: LockEventKind,
         explanation: &Explanation,
     ) {
-        self.record_ticket_event_filtered(at, kind, explanation, |_| true);
+        let is_granted = explanation.details.outcome == Some(Outcome::Granted);
+        let stored_devices = if is_granted { CLAIM_KEYS_MAX } else { 1 };
+        self.append_ticket_events(at, kind, explanation, |_| true, stored_devices);
     }
 
     /// Records an event for some locks of a waiting claim.
@@ -474,6 +477,19 @@ impl Machine {
         kind: LockEventKind,
         explanation: &Explanation,
         which: impl Fn(Ref<Lock>) -> bool,
+    ) {
+        self.append_ticket_events(at, kind, explanation, which, 0);
+    }
+
+    /// Watches learn of every change of a queue. Of a pool's candidates, only the first `stored_devices` get a
+    /// record on disk.
+    fn append_ticket_events(
+        &mut self,
+        at: Ref<Ticket>,
+        kind: LockEventKind,
+        explanation: &Explanation,
+        which: impl Fn(Ref<Lock>) -> bool,
+        stored_devices: usize,
     ) {
         let zone = self.tickets.at(at).zone;
         self.append_to_zone_event_log(zone, |machine, history| {
@@ -489,8 +505,16 @@ impl Machine {
                 cause: (explanation.cause.as_ref()).filter(|_| machine.records_outcomes()),
                 details: explanation.details,
             };
-            for (key, mode) in machine.recorded_locks_of_ticket(ticket, which) {
-                history.push(&event, key, mode, machine);
+            let pool = ticket.recorded_pool();
+            for (index, (key, mode)) in machine.recorded_locks_of_ticket(ticket, which).enumerate()
+            {
+                let id = history.log.push(&event, key, mode, machine);
+                if pool.is_empty() || index < stored_devices {
+                    history.recorder.push(zone, machine, || {
+                        let record = machine.lock_event_record(id, &event, key, mode)?;
+                        Some(HistoryRecord { pool, ..record })
+                    });
+                }
             }
         });
     }

@@ -1,6 +1,7 @@
 //! Finds the claims of a period that ended after it.
 
 use super::overlap::OverlapCounter;
+use super::waiting_claims::WaitingClaims;
 use crate::format::block::BlockHead;
 use crate::format::summary::{EndedWaits, Summary};
 use crate::search::filter::{Filter, Period};
@@ -14,6 +15,7 @@ pub(super) struct LaterEnds<'a, 'f> {
     pub(super) filter: &'a Filter,
     pub(super) period: Period,
     pub(super) overlap: &'a mut OverlapCounter<'f>,
+    pub(super) waiting: &'a mut WaitingClaims,
     /// The claims that began to wait before the period. They have no event in it.
     pub(super) tickets: BTreeSet<TicketId>,
 }
@@ -37,6 +39,10 @@ impl BlockVisitor for LaterEnds<'_, '_> {
             if record.time > self.period.to && !is_later_wait && self.filter.matches_claim(&record)
             {
                 self.overlap.add_claim_end(&record);
+                if let Some(wait) = wait.filter(|_| !record.pool.is_empty()) {
+                    self.waiting
+                        .on_pool_wait(wait.tickets.min, wait.earliest_start, self.period);
+                }
                 let earlier = wait.filter(|it| it.earliest_start < self.period.from);
                 self.tickets.extend(earlier.map(|it| it.tickets.min));
             }

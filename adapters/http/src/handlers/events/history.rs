@@ -62,6 +62,8 @@ documents! {
         /// The authenticated user of the claim, the push or the change.
         user?: Option<Cow<'a, str>> = non_empty_text(record.user),
         owner?: Option<Cow<'a, str>> = non_empty_text(record.owner),
+        /// For a wait for a pool: its selector. The wait may begin and end at different devices.
+        labels?: Option<Cow<'a, str>> = non_empty_text(record.pool),
         fence?: Option<u64> = of_lock.and_then(|it| fence_if_granted(it.claim)),
         ticket?: Option<String> = of_lock.and_then(|it| ticket_if_waiting(it.claim)),
         item?: Option<String> = record.item().map(|it| it.to_string()),

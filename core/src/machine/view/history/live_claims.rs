@@ -3,6 +3,7 @@
 use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::base::time::TimeOfDay;
 use crate::machine::Machine;
+use crate::machine::store::records::Ticket;
 use crate::protocol::claim_outcome::Attempt;
 use crate::protocol::command::Mode;
 use crate::protocol::history_record::HistoryRecord;
@@ -30,7 +31,16 @@ pub(crate) struct LiveWait<'a> {
     pub(crate) holder: &'a [u8],
     pub(crate) user: &'a [u8],
     pub(crate) owner: &'a [u8],
+    pub(crate) pool: &'a [u8],
     pub(crate) began: TimeOfDay,
+}
+
+impl Ticket {
+    /// See [`HistoryRecord::pool`].
+    pub(in crate::machine) fn recorded_pool(&self) -> &[u8] {
+        self.pool_class()
+            .map_or(&[], |it| it.pool.labels.as_str().as_bytes())
+    }
 }
 
 impl Machine {
@@ -68,6 +78,7 @@ impl Machine {
             holder: self.waiter_name(ticket),
             user: self.waiter_user_name(ticket),
             owner: ticket.owner_name(),
+            pool: ticket.recorded_pool(),
             began: self.start_time_of_day(ticket.since)?,
         })
     }

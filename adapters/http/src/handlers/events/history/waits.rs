@@ -44,6 +44,8 @@ documents! {
         /// The authenticated user.
         user?: Option<Cow<'a, str>> = non_empty_text(&wait.user),
         owner?: Option<Cow<'a, str>> = non_empty_text(&wait.owner),
+        /// The selector of a claim for a pool. Its `lock` is a device that it got, or else one that it waited for.
+        labels?: Option<Cow<'a, str>> = non_empty_text(&wait.pool),
         ticket: String = id.to_string(),
         began: String = format_time(wait.began),
         /// Absent while the claim waits.
