@@ -10,6 +10,7 @@ mod firewall;
 mod founder;
 mod host;
 mod late_reports;
+mod level_upgrade;
 mod memory_disk;
 mod move_progress;
 mod nemesis;
@@ -25,6 +26,7 @@ use crate::Nanos;
 use crate::run::coverage::{Mark, Marks};
 use crate::run::trace::{Trace, Verbosity};
 use crate::scenario::{MS, SECOND};
+use crate::workload::LoadKnobs;
 use crate::world::Outcome;
 use crate::{check::Violations, rand::Rand};
 use checks::Checks;
@@ -57,6 +59,8 @@ struct GroupWorld {
     booted: Option<Vec<Process>>,
     /// Until then, the servers report the level of version 0.2.
     upgrade_at: Nanos,
+    /// Until then, no server stores the latest level, so the logs stay at that of version 0.4.
+    level_stored_at: Nanos,
     /// How far the date has jumped ahead.
     date_offset: Nanos,
     /// The `--freeze` of all restores.
@@ -105,6 +109,7 @@ impl GroupWorld {
                 true => rand.range(0, LOAD_END),
                 false => 0,
             },
+            level_stored_at: 0,
             date_offset: 0,
             restore_freeze: std::time::Duration::ZERO,
             servers: Vec::new(),
@@ -142,13 +147,17 @@ impl GroupWorld {
 }
 
 /// Runs one seed, until all is done or the first violation.
-pub fn run(seed: u64, has_environments: bool, trace: Trace) -> Outcome {
+pub fn run(seed: u64, load: &LoadKnobs, trace: Trace) -> Outcome {
     let sim = Simulation::new(GroupWorld::new(seed, trace));
     sim.world().booted = Some(Vec::new());
-    sim.world().found_home();
+    if load.sends_selectors && sim.chance(500_000) {
+        sim.world().found_home_at_earlier_level();
+    } else {
+        sim.world().found_home();
+    }
     sim.spawn(nemesis::inject_faults(sim.clone()));
     sim.spawn(nemesis::aim_at_moves(sim.clone()));
-    sim.spawn_awaited(run_until_settled(sim.clone(), has_environments));
+    sim.spawn_awaited(run_until_settled(sim.clone(), load.clone()));
     if Rand::stream(seed, "claims at pauses").chance(500_000) {
         sim.spawn(clients::claim_at_pauses(sim.clone()));
     }
@@ -171,10 +180,14 @@ pub fn run(seed: u64, has_environments: bool, trace: Trace) -> Outcome {
     }
 }
 
-async fn run_until_settled(sim: Simulation, has_environments: bool) {
+async fn run_until_settled(sim: Simulation, load: LoadKnobs) {
     operator::create_zones(&sim).await;
     ZONES.iter().for_each(|it| clients::spawn_all(&sim, *it));
-    if has_environments {
+    if load.sends_selectors {
+        ZONES
+            .iter()
+            .for_each(|it| clients::share_devices(&sim, *it));
+    } else if load.environment_ppm > 0 {
         sim.spawn(clients::recreate_zone(sim.clone()));
         ZONES
             .iter()
@@ -193,7 +206,12 @@ async fn run_until_settled(sim: Simulation, has_environments: bool) {
     if sim.chance(500_000) {
         sim.spawn_awaited(replacement::replace_server_in_move(sim.clone()));
     }
-    if sim.chance(600_000) {
+    // A restore ends the checks of waiting bookings.
+    if sim.chance(if load.sends_selectors {
+        200_000
+    } else {
+        600_000
+    }) {
         sim.spawn_awaited(restores::lose_sides_of_move(sim.clone()));
         if sim.chance(400_000) {
             sim.spawn_awaited(restores::lose_home_after_restore(sim.clone()));

@@ -126,6 +126,10 @@ pub enum Scenario {
     GroupEnvironments,
     /// An operator changes the election timeout, under the faults of the swarm or of another scenario.
     ElectionTimeouts,
+    /// As `Pools`, but claims keep their selectors and name few candidates, and bookings wait.
+    Devices,
+    /// As `Groups`, with claims and bookings that wait for pools during moves and an upgrade.
+    GroupDevices,
 }
 
 impl Scenario {
@@ -170,6 +174,8 @@ impl Scenario {
         ("groups", Self::Groups),
         ("group-environments", Self::GroupEnvironments),
         ("election-timeouts", Self::ElectionTimeouts),
+        ("devices", Self::Devices),
+        ("group-devices", Self::GroupDevices),
     ];
 
     /// The scenario with this name.
@@ -424,7 +430,7 @@ pub struct Plan {
     /// The number of users that clients act as. With zero users they need no rights, like programs on the server's machine.
     #[serde(default)]
     pub users: usize,
-    /// Whether there are several groups. Such a run takes from the plan only whether clients share environments.
+    /// Whether there are several groups. Such a run takes from the plan only whether clients share environments or devices.
     #[serde(default)]
     pub groups: bool,
     /// The highest election timeout that an operator sets.
@@ -442,6 +448,8 @@ impl Plan {
             Scenario::Groups => return plan.with_groups(),
             Scenario::GroupEnvironments => return Self::with_environments(seed).with_groups(),
             Scenario::Pools => return Self::with_pools(seed),
+            Scenario::Devices => return Self::with_devices(seed),
+            Scenario::GroupDevices => return Self::with_devices(seed).with_groups(),
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::Environments => return Self::with_environments(seed),
             Scenario::History => return Self::with_history(seed),
@@ -570,6 +578,7 @@ impl Plan {
                 pool_ppm: 0,
                 sets_two_taints: false,
                 passes_gates: false,
+                sends_selectors: false,
             },
             host: HostKnobs::without_faults(rand),
             nemesis: NemesisKnobs {

@@ -8,6 +8,7 @@ mod answer_handling;
 mod capacity;
 mod claim_options;
 mod convert;
+mod devices;
 mod dry_run;
 mod environments;
 mod force_release;
@@ -132,6 +133,9 @@ pub struct LoadKnobs {
     /// Whether the clients of a pool also bring random numbers to gates.
     #[serde(default)]
     pub passes_gates: bool,
+    /// Whether claims for pools carry their selectors, and bookings wait.
+    #[serde(default)]
+    pub sends_selectors: bool,
 }
 
 /// How a client names its requests.

@@ -46,7 +46,9 @@ enum Effect {
 fn effect_of(answer: &Answer) -> Option<Effect> {
     match answer {
         Answer::Granted(grant) if !grant.replayed => Some(Effect::Granted(grant.fence.get())),
-        Answer::Queued { ticket, .. } => Some(Effect::Queued(ticket.get())),
+        Answer::Queued { ticket, .. } | Answer::BookingQueued { ticket, .. } => {
+            Some(Effect::Queued(ticket.get()))
+        }
         Answer::SessionOpened { session, .. } => Some(Effect::Opened(session.get())),
         _ => None,
     }
@@ -69,6 +71,7 @@ impl DedupChecker {
             answer,
             Answer::Granted(_)
                 | Answer::Queued { .. }
+                | Answer::BookingQueued { .. }
                 | Answer::Offered { .. }
                 | Answer::Renewed { .. }
                 | Answer::SessionOpened { .. }

@@ -70,6 +70,8 @@ pub struct GrantChecker {
     /// The first command that may have ended a grant or a session.
     ends: BTreeMap<Fence, Slot>,
     session_ends: BTreeMap<SessionId, Slot>,
+    /// The commands that may have ended the bookings of each owner.
+    cancellations: BTreeMap<Bytes, Vec<Slot>>,
     leases: BTreeMap<Fence, EndBounds>,
     sessions: BTreeMap<SessionId, EndBounds>,
 }
@@ -116,6 +118,12 @@ impl GrantChecker {
             | Operation::FailAttempt { fence, .. }
             | Operation::ReportFailure { fence, .. } => {
                 self.ends.entry(*fence).or_insert(slot);
+            }
+            Operation::CancelBooking { owner, .. } => {
+                self.cancellations
+                    .entry(owner.clone())
+                    .or_default()
+                    .push(slot);
             }
             Operation::Force(force) => {
                 self.ends.entry(force.fence).or_insert(slot);
@@ -215,7 +223,10 @@ impl GrantChecker {
         };
         let is_converted = self.converted.contains(&grant.holder);
         let requested = |part: &Part| {
-            let requested = parts.of(&part.key);
+            let requested = match claim.acquire.pool {
+                Some(_) => Some(parts.first()),
+                None => parts.of(&part.key),
+            };
             requested.is_some_and(|requested| is_converted || same_mode(requested.mode, part.mode))
         };
         let count = if any.is_some() {
@@ -274,7 +285,7 @@ impl GrantChecker {
     fn may_have_ended(&self, fence: Fence, slot: Slot) -> bool {
         let delivered = &self.delivered[&fence];
         let is_ended = |at: Option<&Slot>| at.is_some_and(|at| *at <= slot);
-        if is_ended(self.ends.get(&fence)) {
+        if is_ended(self.ends.get(&fence)) || self.may_be_cancelled(fence, slot) {
             return true;
         }
         let now = self.stamp_at(slot);
@@ -294,6 +305,15 @@ impl GrantChecker {
                 until.is_some_and(|until| until <= now)
             }
         }
+    }
+
+    fn may_be_cancelled(&self, fence: Fence, slot: Slot) -> bool {
+        let claims = self.claims.get(&self.holders[&fence]).into_iter().flatten();
+        let bookings = claims.filter(|it| it.acquire.detached);
+        let slots = bookings.filter_map(|it| self.cancellations.get(it.acquire.owner.as_ref()?));
+        slots
+            .flatten()
+            .any(|it| (self.delivered[&fence].slot..=slot).contains(it))
     }
 
     fn stamp_at(&self, slot: Slot) -> ClusterTime {

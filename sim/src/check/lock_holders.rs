@@ -194,6 +194,20 @@ impl LockChecker {
         })
     }
 
+    /// Whether an exclusive grant from before `arrived` holds this lock until more than six hours after it.
+    pub fn has_long_lease(&self, zone: ZoneId, key: &Key, arrived: ClusterTime) -> bool {
+        let horizon = arrived.plus(Duration::from_hours(6));
+        self.live.iter().any(|((of, _), live)| {
+            *of == zone
+                && live.since < arrived
+                && live.deadline > Some(horizon)
+                && live
+                    .parts
+                    .of(key)
+                    .is_some_and(|it| it.mode == Mode::Exclusive)
+        })
+    }
+
     /// Whether a session has an active grant.
     pub fn has_session_grant(&self, session: SessionId) -> bool {
         self.live.values().any(|live| live.session == Some(session))

@@ -27,6 +27,7 @@ pub use history::past_holders::{Holders, WALL_CLOCK_ERROR_MAX, true_time_of_day}
 pub use history::past_waiters::Waiters;
 pub use owners::Owner;
 pub use pools::search::{POOL_LABEL, PoolAnswer};
+pub use pools::selectors::DeviceSelector;
 
 use super::Violations;
 use super::chosen_values::VoteChecker;
@@ -50,7 +51,9 @@ use bytes::Bytes;
 use command_decoding::{decode_commands, is_answer_remembered};
 use convert::converted_fence;
 use history::{past_holders, past_waiters};
-use replies::grants_match_claims::{is_granted_as_requested, record_mode_coverage};
+use replies::grants_match_claims::{
+    is_granted_as_requested, narrow_to_grant, record_mode_coverage,
+};
 use std::collections::BTreeMap;
 use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
 use tenure_core::base::limits::HISTORY_MAX;
@@ -77,7 +80,8 @@ pub struct AppliedEntry {
 struct PendingClaim {
     command: Command,
     parts: LockSet,
-    /// For a claim for any, the locks that its owner did not hold when it arrived.
+    arrived: ClusterTime,
+    /// For a claim for any without a selector, the locks that its owner did not hold when it arrived.
     candidates: Vec<Part>,
 }
 
@@ -104,6 +108,8 @@ pub struct LogReplay {
     taints: taints::TaintLedger,
     pool: pools::search::PoolLedger,
     pool_claims: pools::ClaimsByKey,
+    devices: pools::devices::DeviceLedger,
+    bookings: pools::bookings::BookingLedger,
     forced: forced_releases::ForcedGrants,
     /// The grants and their holders.
     pub locks: LockChecker,
@@ -169,6 +175,8 @@ impl LogReplay {
             taints: taints::TaintLedger::default(),
             pool: pools::search::PoolLedger::default(),
             pool_claims: pools::ClaimsByKey::new(),
+            devices: pools::devices::DeviceLedger::default(),
+            bookings: pools::bookings::BookingLedger::default(),
             forced: forced_releases::ForcedGrants::default(),
             locks: LockChecker::default(),
             grants: GrantChecker::default(),
@@ -221,6 +229,15 @@ impl LogReplay {
     /// A hash of the state of the checkers' machine.
     pub fn state_hash(&self) -> u64 {
         self.machine.state_hash()
+    }
+
+    /// Whether the machine has nothing left to do at the present time.
+    fn is_at_rest(&self) -> bool {
+        self.machine.unfinished_work().next().is_none()
+            && self
+                .machine
+                .next_deadline()
+                .is_none_or(|at| at > self.stamp)
     }
 
     /// Reads all chosen entries that were not read yet.
@@ -301,6 +318,7 @@ impl LogReplay {
         self.finish_taint_review(slot);
         self.check_returned_claims_are_served(errors);
         self.check_tainted_waiters_are_refused(errors);
+        self.check_devices(&events, &commands, errors, marks);
         self.record_busy_locks(slot);
         let entry = (&events[..], self.stamp);
         self.permits
@@ -345,8 +363,10 @@ impl LogReplay {
                 spent += self.event_budget_cost(event);
                 self.check_zone_open(event, commands, errors, marks);
                 self.track_limit_or_item_event(event, marks);
+                self.bookings.on_event(event, errors, marks);
                 self.on_machine_event(slot, event, commands, beliefs, errors, marks);
             }
+            self.check_granted_devices_match(errors);
         }
         spent
     }
@@ -494,7 +514,7 @@ impl LogReplay {
                 self.on_reentered(command, grant, errors);
             }
             (Answer::Granted(grant), Operation::Acquire(acquire)) => {
-                let got = replies::grants_match_claims::narrow_to_grant(acquire, grant);
+                let got = narrow_to_grant(acquire, grant);
                 self.queue_order
                     .on_granted_at_once(command.zone, (&got, case.stamp), errors);
                 marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfMany);
@@ -505,13 +525,22 @@ impl LogReplay {
                 marks.hit(Mark::Adopted);
                 self.on_adopted(*fence, grant, beliefs, errors);
             }
-            (Answer::Queued { ticket, .. }, Operation::Acquire(acquire)) => {
+            (
+                Answer::Queued { ticket, .. } | Answer::BookingQueued { ticket, .. },
+                Operation::Acquire(acquire),
+            ) => {
                 self.on_queued(command, acquire, *ticket, errors, marks);
             }
             (
                 Answer::Converted { .. } | Answer::Granted(_) | Answer::Queued { .. },
                 Operation::Convert(convert),
             ) => self.on_converted(convert, case, beliefs, errors, marks),
+            (
+                Answer::Cancelled { .. } | Answer::Released { .. },
+                Operation::CancelBooking { .. },
+            ) => {
+                self.check_cancelled_booking(command, case.answer, errors, marks);
+            }
             (Answer::Cancelled { ticket }, _) => self.queue_order.on_ticket_ended(*ticket),
             (Answer::KeptAlive { .. }, Operation::Detach { .. }) => marks.hit(Mark::Detached),
             (Answer::Transferred { fence, .. }, _) => {
@@ -604,10 +633,16 @@ impl LogReplay {
         );
         self.locks.on_queued(zone, parts);
         self.check_no_self_wait(command, acquire, errors);
+        self.record_waiting_booking(command, ticket, errors);
+        self.devices.is_in_use |= acquire.pool.is_some();
         let claim = PendingClaim {
             command: command.clone(),
             parts: parts.clone(),
-            candidates: self.unowned_candidates(command),
+            arrived: self.stamp,
+            candidates: match acquire.pool {
+                Some(_) => Vec::new(),
+                None => self.unowned_candidates(command),
+            },
         };
         self.queue_order
             .join_queues(ticket, claim.candidates.clone());
@@ -691,8 +726,18 @@ impl LogReplay {
         marks: &mut Marks,
     ) {
         if let Operation::Acquire(acquire) = &command.operation {
-            self.rights
-                .check_claim_still_allowed(self.stamp, command, errors);
+            // With a selector, the permission counts for the devices of the grant.
+            let narrowed = acquire.pool.is_some().then(|| Command {
+                operation: Operation::Acquire(narrow_to_grant(acquire, grant)),
+                ..command.clone()
+            });
+            self.rights.check_claim_still_allowed(
+                self.stamp,
+                narrowed.as_ref().unwrap_or(command),
+                errors,
+            );
+            self.on_devices_granted(acquire, grant, marks);
+            self.bookings.on_granted(command, grant, errors);
             self.check_grant_tolerates_taints(acquire, grant, errors);
             self.record_pool_coverage(command, acquire, marks);
             self.past.on_granted(grant.fence, &command.principal);

@@ -13,10 +13,10 @@ use tenure_core::protocol::lock_set::{LockSet, Part};
 
 /// The position of a waiter. Conversions, whose first field is false, go before all other claims.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
-struct QueuePosition(bool, Duration, TicketId);
+pub(super) struct QueuePosition(bool, Duration, TicketId);
 
 impl QueuePosition {
-    fn of_claim(acquire: &Acquire, arrived: ClusterTime, ticket: TicketId) -> Self {
+    pub(super) fn of_claim(acquire: &Acquire, arrived: ClusterTime, ticket: TicketId) -> Self {
         let levels_below = u32::from(9 - acquire.priority);
         let minutes = Duration::from_secs(60) * levels_below;
         Self(true, arrived.since(ClusterTime::ZERO) + minutes, ticket)
@@ -56,6 +56,10 @@ impl QueueOrderChecker {
         known.map_or(0, |(_, _, parts)| parts.count())
     }
 
+    pub(super) fn turn_of(&self, ticket: TicketId) -> Option<QueuePosition> {
+        self.by_ticket.get(&ticket).map(|(_, turn, _)| *turn)
+    }
+
     /// A ticket was issued. Returns whether it goes before an earlier waiter.
     pub fn on_queued(
         &mut self,
@@ -65,7 +69,11 @@ impl QueueOrderChecker {
         errors: &mut Violations,
     ) -> bool {
         let turn = QueuePosition::of_claim(acquire, arrived, ticket);
-        let any_count = acquire.any.map(|_| acquire.wanted_count());
+        // A claim with a selector may take none of the locks that it names.
+        let any_count = acquire.any.map(|_| match acquire.pool {
+            Some(_) => 0,
+            None => acquire.wanted_count(),
+        });
         let passes = self.enqueue(zone, &acquire.parts, turn, any_count, errors);
         if acquire.parts.indirect().is_some() {
             // The log does not tell in which queue it waits. It must still pass no other claim.

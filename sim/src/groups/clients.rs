@@ -1,11 +1,13 @@
 //! The clients of a zone. They reach it through any server's directory, and repeat requests under their keys.
 
 mod after_pause;
+mod devices;
 mod environments;
 mod lost_leases;
 mod zone_removal;
 
 pub(super) use after_pause::claim_at_pauses;
+pub(super) use devices::share_devices;
 pub(super) use environments::share_environments;
 pub(super) use lost_leases::outlive_restores;
 pub(super) use zone_removal::recreate_zone;

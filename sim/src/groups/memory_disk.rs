@@ -94,6 +94,10 @@ impl MemoryDisk {
         }
     }
 
+    pub(super) fn with_promise(self, promised: Ballot) -> Self {
+        Self { promised, ..self }
+    }
+
     pub(super) fn snapshot(&self, id: SnapshotId) -> Option<SnapshotFile> {
         self.snapshots.get(&id).cloned()
     }

@@ -166,6 +166,7 @@ impl GroupWorld {
     pub(super) fn boot_node(&mut self, index: usize) {
         let (date, seed) = (self.date(), Seed::new(self.rand.next_u64()));
         let clock = self.draw_clock();
+        let level = self.stored_level();
         let server = &mut self.servers[index];
         let (genesis, me) = server.identity.clone().expect("it has a group");
         let last = server.config.as_deref().map(Config::shared);
@@ -180,7 +181,8 @@ impl GroupWorld {
         };
         server.clock = clock;
         let (secrets, now) = (Secrets::new([7; 32]), server.clock.read(self.now));
-        let node = Node::boot(&config, origin, recovered, snapshot, &secrets, seed, now);
+        let node = Node::boot(&config, origin, recovered, snapshot, &secrets, seed, now)
+            .with_stored_level(level);
         (server.node, server.tick_at) = (Some(node.with_limits(self.limits)), None);
         let process = (index, server.start);
         server.config = Some(Arc::new(config));
@@ -342,6 +344,7 @@ impl GroupWorld {
                 reason: HaltReason::Removed { .. },
             } if self.servers[index].is_being_replaced => self.stop_server_for_good(index),
             Output::Halt { reason } => self.errors.record("no server halts", format!("{reason:?}")),
+            Output::StoreLevel { level } => self.store_level(process, level),
             Output::Configured { config } => {
                 self.servers[index].config = Some(config.into());
                 for task in std::mem::take(&mut self.servers[index].config_watchers) {

@@ -66,7 +66,7 @@ pub struct RunResult {
 /// Runs one plan. A panic counts as a violation.
 pub fn run_plan(plan: Plan, seed: u64, print: Verbosity) -> RunResult {
     let run = || match plan.groups {
-        true => groups::run(seed, plan.load.environment_ppm > 0, Trace::new(print)),
+        true => groups::run(seed, &plan.load, Trace::new(print)),
         false => World::new(plan, seed, Trace::new(print)).run(),
     };
     match catch_unwind(AssertUnwindSafe(run)) {

@@ -55,6 +55,17 @@ impl Plan {
         plan
     }
 
+    /// The same, and the pool has more devices than its claims name.
+    pub(super) fn with_devices(seed: u64) -> Self {
+        let mut rand = Rand::stream(seed, "devices");
+        let mut plan = Self::with_pools(seed);
+        plan.load.sends_selectors = true;
+        plan.load.keys = rand.range(4, 8) as usize;
+        // Fewer taints leave more claims waiting for holders.
+        plan.load.environment_ppm /= rand.range(2, 8);
+        plan
+    }
+
     pub(super) fn draw_environments(faults: Scenario, seed: u64, rand: &mut Rand) -> Self {
         let mut plan = Self::draw(faults, seed);
         let load = &mut plan.load;

@@ -3,12 +3,14 @@
 use super::Client;
 use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::lock_set::LockSet;
+use tenure_core::protocol::pool::Pool;
 
 /// The locks of a claim, with its options if they are from a pool.
 pub(super) struct ChosenLocks {
     pub(super) parts: LockSet,
     pub(super) count: Option<u8>,
     pub(super) search_hash: Option<u64>,
+    pub(super) pool: Option<Box<Pool>>,
 }
 
 impl From<LockSet> for ChosenLocks {
@@ -17,6 +19,7 @@ impl From<LockSet> for ChosenLocks {
             parts,
             count: None,
             search_hash: None,
+            pool: None,
         }
     }
 }

@@ -4,7 +4,9 @@ use super::operation::OpKind;
 use super::{Client, ClientContext, ZONE};
 use tenure_core::base::ids::{Boot, NodeId, Slot};
 use tenure_core::node::input::ClientRequest;
-use tenure_core::protocol::command::{Command, CommandId, Convert, Operation, Validity};
+use tenure_core::protocol::command::{
+    Command, CommandId, Convert, Operation, RetryIdentity, Validity,
+};
 use tenure_core::query::DryRun;
 
 /// The command id that a dry run has for the checkers. Its value does not matter.
@@ -47,6 +49,9 @@ fn to_log_operation(request: &ClientRequest) -> Option<Operation> {
             fence: proof.fence,
         },
         ClientRequest::Cancel { ticket } => Operation::Cancel { ticket },
+        ClientRequest::CancelBooking { owner, key, pool } => {
+            Operation::CancelBooking { owner, key, pool }
+        }
         ClientRequest::CloseSession { session } => Operation::CloseSession { session },
         ClientRequest::Force(force) => Operation::Force(force),
         ClientRequest::Kill(kill) => Operation::Kill(kill),
@@ -74,7 +79,10 @@ impl Client {
         let Some(operation) = to_log_operation(request) else {
             return;
         };
-        let client = self.next_identity();
+        let client = match doing {
+            OpKind::Booking => RetryIdentity::Key(self.next_request_id()),
+            _ => self.next_identity(),
+        };
         let command = Command {
             validity: Validity::ALWAYS,
             zone: ZONE,

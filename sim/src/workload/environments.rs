@@ -39,7 +39,7 @@ impl Client {
         }
     }
 
-    /// Sometimes a taint or a lower limit follows a release at once. It then arrives between the offer
+    /// Sometimes a taint, a label or a lower limit follows a release at once. It then arrives between the offer
     /// to the next claim and its confirmation.
     pub(super) fn maybe_restrict_released_lock(
         &mut self,
@@ -51,6 +51,9 @@ impl Client {
         }
         let key = &parts.first().key;
         match key.kind() {
+            KeyKind::Plain if self.knobs.sends_selectors && self.rand.chance(800_000) => {
+                self.relabel(key.clone(), scene)
+            }
             KeyKind::Plain if self.rand.chance(self.knobs.pool_ppm) => {
                 self.edit_taints(key.clone(), false, scene)
             }

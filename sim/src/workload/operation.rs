@@ -43,6 +43,8 @@ pub(super) enum OpKind {
     },
     /// A claim with the key of an earlier one, and another search or count.
     ReuseKey,
+    /// A detached claim, or its cancellation. The client does not rely on the grant.
+    Booking,
     Inspect,
     Verify {
         /// Until when the client believed in the grant when it asked; zero if it did not.

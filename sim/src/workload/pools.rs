@@ -14,7 +14,7 @@ use tenure_core::query::{Page, PoolSearch, Selector};
 pub(super) const LONG_LEASE: Lifetime = Lifetime::Lease {
     ttl_ms: LEASE_MS_MAX,
 };
-const SEARCH_HASH: u64 = 1;
+pub(super) const SEARCH_HASH: u64 = 1;
 const COUNT_MAX: usize = 3;
 
 impl Op {
@@ -37,6 +37,9 @@ impl Op {
 impl Client {
     pub(super) fn start_pool_action(&mut self, scene: &mut ClientContext<'_>) {
         self.fill_pool(scene);
+        if self.knobs.sends_selectors && self.rand.chance(900_000) {
+            return self.start_device_action(scene);
+        }
         match self.rand.below(100) {
             0..8 => self.edit_labels(scene),
             8..22 => {
@@ -106,6 +109,7 @@ impl Client {
             parts,
             count: (count > 1).then_some(count),
             search_hash: Some(SEARCH_HASH),
+            pool: None,
         })
     }
 

@@ -300,6 +300,9 @@ impl Client {
         };
         let life = match self.naming {
             RequestNaming::Session if self.rand.chance(700_000) => Lifetime::Session,
+            RequestNaming::Keyed if chosen.pool.is_some() && self.rand.chance(400_000) => {
+                LONG_LEASE
+            }
             RequestNaming::Keyed if chosen.search_hash.is_some() && self.rand.chance(100_000) => {
                 LONG_LEASE
             }
@@ -338,7 +341,7 @@ impl Client {
             parts: chosen.parts,
             count: chosen.count,
             search_hash: chosen.search_hash,
-            pool: None,
+            pool: chosen.pool,
             detached: false,
             owner,
             value: None,

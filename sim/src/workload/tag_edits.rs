@@ -31,9 +31,16 @@ impl Client {
 
     pub(super) fn edit_labels(&mut self, scene: &mut ClientContext<'_>) {
         let key = self.random_lock_key();
+        self.relabel(key, scene);
+    }
+
+    pub(super) fn relabel(&mut self, key: Key, scene: &mut ClientContext<'_>) {
         let edit = match self.rand.below(10) {
             0 => removing(TagEdit::labels(key, Tags::NONE), &[POOL_LABEL]),
             os @ 1..4 => TagEdit::labels(key, tags(&[("os", Value::U8(os as u8))])),
+            4..7 if self.knobs.sends_selectors => {
+                TagEdit::labels(key, tags(&[("os", Value::U8(2))]))
+            }
             _ => removing(TagEdit::labels(key, pool_label()), &["os"]),
         };
         self.start_edit(edit, false, scene);

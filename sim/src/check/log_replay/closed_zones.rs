@@ -111,9 +111,10 @@ impl LogReplay {
                 Answer::Granted(grant),
                 Operation::Acquire(_) | Operation::Convert(_) | Operation::Adopt { .. },
             ) => !grant.replayed && !self.is_live_grant(grant),
-            (Answer::Queued { ticket, .. }, Operation::Acquire(_)) => {
-                !self.tickets.contains_key(ticket)
-            }
+            (
+                Answer::Queued { ticket, .. } | Answer::BookingQueued { ticket, .. },
+                Operation::Acquire(_),
+            ) => !self.tickets.contains_key(ticket),
             (Answer::Transferred { fence, .. }, _) => {
                 self.locks.live_grant(command.zone, *fence).is_some()
             }

@@ -108,6 +108,7 @@ impl LogReplay {
         self.tickets.entry(ticket).or_insert_with(|| PendingClaim {
             command: command.clone(),
             parts: convert.parts.clone(),
+            arrived: self.stamp,
             candidates: Vec::new(),
         });
     }

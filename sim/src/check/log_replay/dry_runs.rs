@@ -128,7 +128,7 @@ fn is_same_outcome(command: &Command, outcome: &DryRun, answer: &Answer) -> bool
             DryRun::Get(_),
             Answer::Granted(_) | Answer::Offered { .. } | Answer::Converted { .. },
         )
-        | (DryRun::Wait { .. }, Answer::Queued { .. }) => true,
+        | (DryRun::Wait { .. }, Answer::Queued { .. } | Answer::BookingQueued { .. }) => true,
         (DryRun::Do { .. }, Answer::Granted(_)) => {
             matches!(command.operation, Operation::Adopt { .. })
         }

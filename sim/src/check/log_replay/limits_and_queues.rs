@@ -28,14 +28,16 @@ pub(super) fn is_limit_or_item_command(command: &Command) -> bool {
 
 impl LogReplay {
     /// How many more keys an entry with so many commands could have ended, if its events used `spent`.
-    /// Counters, items and reviews of taints use room without an event, which matters only if entries have little.
+    /// Counters, items, pools and reviews of taints use room without an event, which matters only if entries have little.
     pub(super) fn remaining_entry_budget(
         &self,
         spent: usize,
         commands: usize,
         has_reviewed_taints: bool,
     ) -> usize {
-        if (self.has_work || has_reviewed_taints) && self.limits.expiry_batch < EXPIRY_BATCH_MAX {
+        if (self.has_work || self.devices.is_in_use || has_reviewed_taints)
+            && self.limits.expiry_batch < EXPIRY_BATCH_MAX
+        {
             return 0;
         }
         let batch = match self.machine.level() >= Level::SENDER_TIME {

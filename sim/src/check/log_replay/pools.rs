@@ -1,6 +1,9 @@
 //! Claims for a pool: a retry may name other candidates, but not another search or count.
 
+pub(super) mod bookings;
+pub(super) mod devices;
 pub(super) mod search;
+pub(super) mod selectors;
 
 use super::LogReplay;
 use crate::check::Violations;

@@ -120,6 +120,9 @@ impl LogReplay {
                 self.check_grant_changed_refusal(command, by, errors, marks)
             }
             Refusal::Deadlock { by } => self.check_deadlock_refusal(command, by, errors, marks),
+            Refusal::Owned { by } if by.is_empty() => {
+                self.check_repeated_booking(command, errors, marks)
+            }
             Refusal::Owned { by } => {
                 self.check_owner_leaves_too_few(command, by, errors);
                 self.on_owned_refusal(command, by, errors, marks);

@@ -69,9 +69,8 @@ impl RestoredMachines {
                 UnfinishedWork::Queue => Mark::RestoredInQueue,
                 UnfinishedWork::Session => Mark::RestoredInSessionEnd,
                 UnfinishedWork::LimitReview => Mark::RestoredInReview,
-                UnfinishedWork::TaintReview | UnfinishedWork::DeviceSweep => {
-                    Mark::RestoredInTaintReview
-                }
+                UnfinishedWork::TaintReview => Mark::RestoredInTaintReview,
+                UnfinishedWork::DeviceSweep => Mark::RestoredInSweep,
                 UnfinishedWork::ClaimRecheck => Mark::RestoredInRecheck,
             });
             match write_and_restore(original, limits) {

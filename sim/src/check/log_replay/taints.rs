@@ -118,7 +118,7 @@ impl TaintLedger {
 
 impl PendingClaim {
     /// `None` for a conversion, which taints do not concern.
-    const fn acquire(&self) -> Option<&Acquire> {
+    pub(super) const fn acquire(&self) -> Option<&Acquire> {
         match &self.command.operation {
             Operation::Acquire(acquire) => Some(acquire),
             _ => None,
@@ -253,8 +253,7 @@ impl LogReplay {
 
     /// Checks that no claim that has returned waits for free locks, unless the machine has work left.
     pub(super) fn check_returned_claims_are_served(&self, errors: &mut Violations) {
-        let mut deadline = self.machine.next_deadline().into_iter();
-        if self.machine.unfinished_work().next().is_some() || deadline.any(|at| at <= self.stamp) {
+        if !self.is_at_rest() {
             return;
         }
         for ticket in self.taints.claims.keys() {
@@ -279,13 +278,15 @@ impl LogReplay {
         let claim = &self.tickets[&ticket];
         let zone = claim.command.zone;
         let is_free = |part: &Part| {
-            let mut rivals = self
-                .tickets
-                .iter()
-                .filter(|(other, rival)| **other != ticket && rival.parts.of(&part.key).is_some());
+            let mut rivals = self.tickets.iter().filter(|(other, rival)| {
+                **other != ticket
+                    && (rival.selector().is_some() || rival.parts.of(&part.key).is_some())
+            });
             self.locks.is_free(zone, &part.key)
                 && rivals.all(|(other, rival)| {
-                    rival.parts.count() == 1 && self.is_returned_and_waiting(*other)
+                    rival.parts.count() == 1
+                        && rival.selector().is_none()
+                        && self.is_returned_and_waiting(*other)
                 })
         };
         if claim.acquire().is_none_or(|it| it.any.is_none()) {

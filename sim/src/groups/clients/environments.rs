@@ -21,11 +21,11 @@ use tenure_core::protocol::tags::Tags;
 use tenure_core::query::Group;
 
 const OWNER: Bytes = Bytes::from_static(b"ann");
-const LONG_LEASE: Lifetime = Lifetime::Lease {
+pub(super) const LONG_LEASE: Lifetime = Lifetime::Lease {
     ttl_ms: LEASE_MS_MAX,
 };
 /// Longer than any run.
-const HOUR_MS: u64 = 3_600_000;
+pub(super) const HOUR_MS: u64 = 3_600_000;
 
 pub(in crate::groups) fn share_environments(sim: &Simulation, zone: ZoneId) {
     for role in 0..4 {
@@ -47,22 +47,22 @@ fn one_taint(name: &str) -> Tags {
 
 impl Client {
     /// `None` when the load has ended.
-    async fn pause(&self) -> Option<()> {
+    pub(super) async fn pause(&self) -> Option<()> {
         self.sim.sleep(self.sim.draw(200 * MS, 2 * SECOND)).await;
         (self.sim.now() < LOAD_END).then_some(())
     }
 
-    async fn claim_now(&mut self, parts: LockSet) -> Option<Replied> {
+    pub(super) async fn claim_now(&mut self, parts: LockSet) -> Option<Replied> {
         let claim = ClientRequest::Acquire(Acquire::of(parts, LONG_LEASE));
         self.send(self.new_key(), claim).await
     }
 
-    async fn read(&mut self, query: Query) -> Option<Replied> {
+    pub(super) async fn read(&mut self, query: Query) -> Option<Replied> {
         self.send(RetryIdentity::None, ClientRequest::Read(query))
             .await
     }
 
-    fn answering_cluster(&self) -> Option<ClusterId> {
+    pub(super) fn answering_cluster(&self) -> Option<ClusterId> {
         self.sim.world().servers[self.server].cluster()
     }
 

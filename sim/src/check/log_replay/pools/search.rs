@@ -1,6 +1,7 @@
 //! The search of a pool names as many of its locks as it can, free ones first, and none that the user may
 //! not lock. A search can span entries, so only what has not changed since it began is checked.
 
+use super::selectors::DeviceSelector;
 use crate::check::Violations;
 use crate::check::log_replay::LogReplay;
 use crate::check::rights::may_lock;
@@ -53,6 +54,15 @@ impl LabelledLock {
 pub(in crate::check::log_replay) struct PoolLedger(BTreeMap<Key, LabelledLock>);
 
 impl PoolLedger {
+    /// The locks whose present labels match.
+    pub(super) fn devices(&self, selector: DeviceSelector) -> impl Iterator<Item = &Key> {
+        let matching = self
+            .0
+            .iter()
+            .filter(move |(_, it)| selector.matches(&it.labels));
+        matching.map(|(key, _)| key)
+    }
+
     /// Returns the old labels.
     pub(in crate::check::log_replay) fn replace_labels(
         &mut self,

@@ -15,7 +15,9 @@ impl LogReplay {
         let did_something = match case.answer {
             Answer::Refused(_) | Answer::Offered { .. } => false,
             Answer::Granted(grant) => !grant.replayed,
-            Answer::Queued { ticket, .. } => !self.tickets.contains_key(ticket),
+            Answer::Queued { ticket, .. } | Answer::BookingQueued { ticket, .. } => {
+                !self.tickets.contains_key(ticket)
+            }
             Answer::Released { already, .. } => !already,
             _ => true,
         };

@@ -40,7 +40,10 @@ pub(in crate::check::log_replay) fn is_granted_as_requested(
     let is_any =
         matches!(&claim.command.operation, Operation::Acquire(acquire) if acquire.any.is_some());
     if is_any {
-        let is_candidate = |part: &Part| requested.iter().any(|it| it == part);
+        let is_candidate = |part: &Part| match claim.selector() {
+            Some(_) => part.mode == requested.first().mode,
+            None => requested.iter().any(|it| it == part),
+        };
         return granted.count() == claim.wanted_count() && granted.iter().all(is_candidate);
     }
     let same = |(requested, granted): (&Part, &Part)| match (requested.mode, granted.mode) {

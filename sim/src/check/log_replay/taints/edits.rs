@@ -32,7 +32,9 @@ fn edited(old: &Tags, edit: &TagEdit) -> Tags {
 
 impl Taints {
     fn stop_named_claim(&self, claim: &PendingClaim) -> bool {
-        let named = claim.acquire().filter(|it| it.any.is_none());
+        let named = claim
+            .acquire()
+            .filter(|it| it.any.is_none() && !it.detached);
         named.is_some_and(|it| !self.admit_to_all_locks(claim.command.zone, it))
     }
 }
