@@ -421,7 +421,7 @@ fn every_command_is_allowed_exactly_to_users_with_the_right() {
     let mut world = world();
     assert_eq!(
         count_variants(&samples("deploy/prod")),
-        78,
+        79,
         "each command is tried"
     );
     for lock in ["deploy/prod", "billing/7"] {
