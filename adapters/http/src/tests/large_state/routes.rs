@@ -115,7 +115,7 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "POST /v1/users/ann:key"),
     (Point, "POST /v1/users/ann:allow?right=read%20a"),
     (Sliced, "POST /v1/users/ann:disallow?right=read%20a"),
-    (Point, "DELETE /v1/users/ann"),
+    (Sliced, "DELETE /v1/users/ann"),
     (Point, "GET /v1/cluster"),
     (Point, "GET /v1/servers"),
     (Point, "GET /v1/server"),
