@@ -27,7 +27,6 @@
 //! In a burst, calls take turns, and renewals and releases go first. Beyond 65,536 calls at once,
 //! further ones fail with [`Failed::Busy`].
 
-mod booking;
 mod client_handle;
 mod connection_task;
 mod election;
@@ -37,8 +36,6 @@ mod handover;
 mod limits;
 mod lock_request;
 mod options;
-mod pick;
-mod pools;
 mod queries;
 mod released_types;
 mod renewal;
@@ -48,15 +45,15 @@ mod take_item;
 mod watch;
 mod work_queue;
 
-pub use booking::{Booking, CancelledBooking};
 pub use client_handle::{Client, Forced, Killed};
 pub use election::{Election, Leader, Leadership, Observing};
 pub use error::Error;
 pub use guard::{Guard, NotTransferred};
 pub use lock_request::LockRequest;
+pub use lock_request::booking::{Booking, CancelledBooking};
+pub use lock_request::pick::Pick;
+pub use lock_request::pools::EditedTags;
 pub use options::{Options, SessionOptions, api_key_in};
-pub use pick::Pick;
-pub use pools::EditedTags;
 pub use queries::{Seen, Servers};
 pub use released_types::{Acquire, ClientRequest, Explained, Grant, LockSet, WaitingView};
 pub use renewal::{Renewal, Renewed};

@@ -1,14 +1,14 @@
 //! The request for a lock.
 
-use crate::booking::Booking;
 use crate::client_handle::Client;
 use crate::error::Error;
 use crate::guard::Guard;
 use crate::handover::owner_name;
-use crate::pick::Pick;
 use crate::queries::Seen;
 use crate::released_types::Explained;
+use booking::Booking;
 use bytes::Bytes;
+use pick::Pick;
 use std::time::Duration;
 use tenure_core::base::limits::{SHORT_WAIT_MS_MAX, TTL_MS_DEFAULT, TTL_MS_MAX, WAIT_MS_MAX};
 use tenure_core::client::{ClientCall, Failed, VERDICT_TIMEOUT};
@@ -21,6 +21,10 @@ use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{ItemView, Selector};
 use tenure_core::wire::codes;
 use tenure_rt::clock::{self, millis};
+
+pub(crate) mod booking;
+pub(crate) mod pick;
+pub(crate) mod pools;
 
 /// A request for a lock, to be completed by its methods. By default it is exclusive. It lasts as
 /// long as the client's session, or without a session for 30 s, renewed by the client.

@@ -1,9 +1,9 @@
 //! Pools of locks, and their labels and taints.
 
+use super::pick::Pick;
 use crate::client_handle::Client;
 use crate::error::Error;
 use crate::lock_request::LockRequest;
-use crate::pick::Pick;
 use crate::queries::{Seen, seen};
 use tenure_core::base::ids::Version;
 use tenure_core::base::limits::CLAIM_KEYS_MAX;
