@@ -61,13 +61,13 @@ fn a_wait_for_a_pool_has_one_start_and_ends_at_its_devices() {
     let fences = names.map(|it| world.granted(NONE, acquire(it, Exclusive, LEASE, 0)).fence);
     let ticket = world.queued(NONE, any_phones(&names[..3], 2)).0;
     let second = world.queued(NONE, any_phones(&names[..3], 1)).0;
-    world.execute(NONE, Operation::Cancel { ticket: second });
-    world.execute(NONE, release("d/4", fences[3]));
-    world.execute(NONE, release("d/2", fences[1]));
-    world.execute(NONE, Operation::Confirm { ticket });
+    world.execute_with_events(NONE, Operation::Cancel { ticket: second });
+    world.execute_with_events(NONE, release("d/4", fences[3]));
+    world.execute_with_events(NONE, release("d/2", fences[1]));
+    world.execute_with_events(NONE, Operation::Confirm { ticket });
     let waits = world.describe_new_records(|record| {
         record.lock_event()?.claim.ticket()?;
-        assert_eq!(record.pool, b"kind=phone");
+        assert_eq!(record.pool, br#"kind="phone""#);
         Some(format!(
             "{} {}",
             record.event.name(),
