@@ -52,6 +52,7 @@ fn requests_and_replies_arrive_as_they_were_sent_in_golden_bytes() {
 #[rustfmt::skip]
 fn pools_and_bookings_arrive_as_they_were_sent_in_golden_bytes() {
     let ticket = TicketId::new(4096);
+    let decided = |answer, token| Reply::Decided { answer, token, item: None, slot: Slot::new(99), unheard: None };
     let pool = || Pool::with_labels(Selector::parse("kind=android").unwrap()).map(Box::new);
     let named = Acquire { wait_ms: 9, owner: Some("qa".into()), ..Acquire::of(LockSet::one(path("a"), Mode::Exclusive), Lifetime::Lease { ttl_ms: 5000 }) };
     let pooled = Acquire { any: Some(0), pool: pool(), ..named.clone() };
