@@ -137,6 +137,13 @@ class Cluster(Api):
         self._servers[server].kill()
         self._servers[server].wait()
 
+    async def upgrade(self, server: int) -> None:
+        """Replaces a released server by one of the program under test."""
+        self.kill(server)
+        self._program = os.environ["TENURE"]
+        self.serve(server)
+        await self.is_ready()
+
     def has_refused_a_key(self) -> bool:
         return any("unknown API key" in self._log(server) for server in self._servers)
 

@@ -46,8 +46,9 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 	end := c.now() + t.wait
 	for {
 		r := &transport.Request{Method: "POST", Path: path, Key: c.transport.NewKey(), Claim: t.body(c.holder)}
+		isLong := end-r.Key.Created() > transport.MaxShortWait
 		if t.wait > 0 {
-			r.WaitsUntil = end
+			r.WaitsUntil, r.HasLongWait = end, isLong
 		}
 		lock, g, err := c.claimOnce(ctx, r, t)
 		if err == nil {
@@ -61,8 +62,8 @@ func (c *Client) acquire(ctx context.Context, path string, t *terms) (*Lock, *gr
 		}
 		// The grant ended before the client could use it.
 		isMissed := hasCode(err, "over", "not-held") || errors.Is(err, ErrLost)
-		isLongWait := end-r.Key.Created() > transport.MaxWait && hasCode(err, "wait-timeout", "no-item")
-		if !isLongWait && !(isMissed && c.now() < end+c.transport.Patience()) {
+		waitsLonger := isLong && c.now() < end && hasCode(err, "wait-timeout", "no-item")
+		if !waitsLonger && !(isMissed && c.now() < end+c.transport.Patience()) {
 			return nil, nil, err
 		}
 	}

@@ -16,8 +16,8 @@ var (
 	// ready: at once, or until the wait ended. The error is or wraps an [*Error].
 	ErrNotAcquired = errors.New("tenure: not acquired")
 
-	// ErrOwned means that the [Owner] of a claim already holds the lock. The error
-	// is an [*Error].
+	// ErrOwned means that the [Owner] of a claim already holds the lock, or has a
+	// waiting booking for it. The error is an [*Error].
 	ErrOwned = errors.New("tenure: the owner already holds the lock")
 
 	// ErrLost means that another client may have the lock.
@@ -66,6 +66,9 @@ func newError(refusal *transport.Refusal) *Error {
 	e.Code, e.Status, e.Detail = refusal.Code, refusal.Status, refusal.Detail
 	if e.Code == "unknown-field" && (e.Field == "owner" || e.Field == "adopt") {
 		e.Detail += "; owners and exclusive adoption need version 0.3 on all servers"
+	}
+	if e.Code == "unknown-field" && (e.Field == "detached" || e.Field == "shorten") {
+		e.Detail = "waiting bookings and shortening need version 0.5 on all servers"
 	}
 	return e
 }

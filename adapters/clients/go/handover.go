@@ -144,8 +144,19 @@ func (o *OwnedLock) Renew(ctx context.Context, ttl time.Duration) (time.Duration
 	if ttl != 0 {
 		body["ttl"] = transport.Millis(ttl)
 	}
+	return o.restart(ctx, o.request("PATCH", body))
+}
+
+// Shorten is like [OwnedLock.Renew], but the lease may end earlier than before.
+func (o *OwnedLock) Shorten(ctx context.Context, ttl time.Duration) (time.Duration, error) {
+	r := o.request("PATCH", map[string]any{"owner": o.owner, "ttl": transport.Millis(ttl), "shorten": true})
+	r.Key = o.client.transport.NewKey()
+	return o.restart(ctx, r)
+}
+
+func (o *OwnedLock) restart(ctx context.Context, r *transport.Request) (time.Duration, error) {
 	var renewed renewal
-	if _, err := o.client.send(ctx, o.request("PATCH", body), &renewed); err != nil {
+	if _, err := o.client.send(ctx, r, &renewed); err != nil {
 		return 0, asLoss(o.name, err)
 	}
 	return renewed.length(), nil

@@ -22,6 +22,7 @@ type terms struct {
 	capacity, permits int // of a semaphore, or 0
 	lockDelay         time.Duration
 	atLeast           time.Duration
+	pick              string
 	modes             map[string]string // of each lock, by its name as the program wrote it; "" is the default
 	fields            map[string]any    // further parameters of the request
 }
@@ -57,6 +58,12 @@ func newTerms(options []Option, names ...string) (*terms, error) {
 		if !slices.Contains(names, name) {
 			return nil, fmt.Errorf("tenure: ModeOf names %q, which is not a lock of the claim", name)
 		}
+	}
+	if t.pick != "" {
+		if t.fields["any"] == nil {
+			return nil, errors.New("tenure: Pick applies only to LockAny and to pools")
+		}
+		t.fields["any"] = t.pick
 	}
 	mode, _ := t.fields["mode"].(string)
 	for _, name := range names {
@@ -128,6 +135,12 @@ func AtLeast(d time.Duration) Option {
 // finds the grant: see [Client.FindOwned]. A claim for a lock that its owner holds
 // fails with [ErrOwned].
 func Owner(name string) Option { return field("owner", name) }
+
+// Pick sets how [Client.LockAny] or a pool chooses among free locks: "first", which
+// is the default, "random" or "round-robin".
+func Pick(strategy string) Option {
+	return func(t *terms) { t.pick = strategy }
+}
 
 // Shared shares the lock with other readers.
 func Shared() Option { return Mode("shared") }

@@ -8,6 +8,7 @@ the machine's monotonic clock. A slow machine may fail a `timed` case, but never
 from . import leases, retries, waits  # isort: skip
 from . import (
     behind_proxies,
+    bookings,
     bursts,
     claims,
     groups,
@@ -27,4 +28,4 @@ from .rules import ALONE, CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tl
 __all__ = ["ALONE", "CASES", "HEAVY", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
 __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
 __all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
-__all__ += ["bursts", "withdrawals", "zones"]
+__all__ += ["bookings", "bursts", "withdrawals", "zones"]

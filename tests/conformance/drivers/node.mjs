@@ -16,7 +16,7 @@ import { Client, LockLost } from "tenure";
  *         & Record<"permits" | "capacity" | "priority" | "count", number>
  *         & Record<"shared" | "renew" | "discovery", boolean>
  *         & Record<"urls" | "endpoints" | "names", string[]>
- *         & { mode: Mode, modes: Mode[], any: "first", fields: Record<string, unknown> }>} Request
+ *         & { mode: Mode, modes: Mode[], any: "first", pick: "random", fields: Record<string, unknown> }>} Request
  */
 
 const STEP_MS = 20;
@@ -100,8 +100,11 @@ const operations = {
         }
     },
     lock(request) {
-        const { labels, count } = request;
-        if (labels) return claim(request, (options) => clientOf(request).lockFromPool(labels, { ...options, count }));
+        const { labels, count, pick } = request;
+        if (labels)
+            return claim(request, (options) =>
+                clientOf(request).lockFromPool(labels, { ...options, count, any: pick }),
+            );
         const { name, names = name, limits, shared, permits, capacity, priority, any, modes, mode = modes } = request;
         const own = { limits, shared, permits, capacity, priority, any, mode, owner: request.owner };
         return claim(request, (options) =>
@@ -131,6 +134,20 @@ const operations = {
     },
     verify_owned: async ({ handle }) => ({ held: await find(owned, handle).verify() }),
     renew_owned: async ({ handle, ttl_ms }) => ({ lasts_ms: await find(owned, handle).renew({ ttl: ttl_ms }) }),
+    shorten_owned: async ({ handle, ttl_ms = 0 }) => ({ lasts_ms: await find(owned, handle).shorten(ttl_ms) }),
+    async book(request) {
+        const { name, labels, owner, pick, ttl_ms: ttl = 0, wait_ms: wait } = request;
+        const booking = await (labels
+            ? clientOf(request).bookFromPool(labels, { owner, ttl, wait, any: pick })
+            : clientOf(request).bookWhenFree(name, { owner, ttl, wait }));
+        if (booking.queued) return { ticket: booking.ticket, position: booking.position };
+        return { lock: booking.name, fence: String(booking.fence) };
+    },
+    async cancel_booking(request) {
+        const { name, labels, owner } = request;
+        const client = clientOf(request);
+        return { ended: await (labels ? client.cancelPoolBooking(labels, owner) : client.cancelBooking(name, owner)) };
+    },
     release_owned: ({ handle }) => find(owned, handle).release(),
     close: (request) => clientOf(request).close(),
     take: (request) => claim(request, (options) => clientOf(request).take(request.queue, options)),

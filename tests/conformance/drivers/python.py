@@ -19,7 +19,7 @@ CLAIMS = ("lock", "take", "campaign", "adopt")
 ENDINGS = ("release", "resign", "done", "fail")
 LOCK_OPTIONS = (
     *("shared", "mode", "any", "permits", "capacity", "limits"),
-    *("renew", "priority", "tolerates", "fields", "owner"),
+    *("renew", "priority", "tolerates", "fields", "owner", "pick"),
 )
 writing = threading.Lock()
 # By the id of the request that made them.
@@ -128,6 +128,15 @@ def call(ask: Json) -> Any:
             return owned[ask["handle"]].verify()
         case "renew_owned":
             return owned[ask["handle"]].renew(ttl)
+        case "shorten_owned":
+            return owned[ask["handle"]].shorten(ttl)
+        case "book":
+            named = {name: ask.get(name) for name in ("name", "labels", "owner", "pick")}
+            wait = ask["wait_ms"] / 1000 if "wait_ms" in ask else None
+            return client.book_when_free(ttl=ttl, wait=wait, **named)
+        case "cancel_booking":
+            named = {name: ask.get(name) for name in ("name", "labels", "owner")}
+            return client.cancel_booking(**named)
         case "release_owned":
             return owned[ask["handle"]].release()
         case "close":
@@ -153,7 +162,13 @@ def result(ask: Json, value: Any) -> Json:
         case "find_owned":
             owned[ask["id"]] = value
             return {"fence": value and str(value.fence)}
-        case "renew_owned":
+        case "book" if value.queued:
+            return {"ticket": value.ticket, "position": value.position}
+        case "book":
+            return {"lock": value.name, "fence": str(value.fence)}
+        case "cancel_booking":
+            return {"ended": value}
+        case "renew_owned" | "shorten_owned":
             return {"lasts_ms": round(value * 1000)}
         case "leader":
             return shown(value)

@@ -4,13 +4,15 @@ import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease, type LeaseTerms } from "./lease.js";
 import type { AcquireLocksRequest, GrantBody, RenewedBody, TakeItemRequest } from "./openapi.js";
 import type { Answer } from "./net/outcome.js";
-import { now, span } from "./time.js";
+import { DAY_MS, now, span } from "./time.js";
 import { type Key, newKey } from "./net/request.js";
 import type { Transport } from "./net/transport.js";
 import type { Withdrawals } from "./withdrawals.js";
 
 /** The longest wait that the servers accept. */
-const WAIT_MS_MAX = 86_400_000;
+const WAIT_MS_MAX = 30 * DAY_MS;
+/** The same while a server is older than version 0.5. */
+const SHORT_WAIT_MS_MAX = DAY_MS;
 /** How long a call that has failed waits for its withdrawal. */
 const WITHDRAWAL_MS = 100;
 /** How long after a `timeout` the servers may end the wait. With the withdrawal it stays below a second. */
@@ -37,14 +39,14 @@ export async function acquire(transport: Transport, withdrawals: Withdrawals, gi
         claim.signal?.throwIfAborted();
         transport.closed.throwIfAborted();
         const key = newKey(Infinity); // the servers keep it while the claim waits or holds the lock
-        const until = Math.min(end, now() + WAIT_MS_MAX);
+        const isLong = end - now() > SHORT_WAIT_MS_MAX;
         const isWithinWait = now() < end; // if so, a pause of the process does not make this claim the last
         try {
-            return await claimWithKey(transport, claim, key, until);
+            return await claimWithKey(transport, claim, key, end);
         } catch (error) {
             const hasMissedGrant =
                 hasCode(error, "over", "not-held", "lost") && (isWithinWait || now() < end + transport.patience);
-            const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
+            const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && isLong && now() < end;
             // The next claim must not find the missed grant in its way.
             const patience = hasMissedGrant ? Math.min(CLEANUP_MS, claim.deadline - now()) : WITHDRAWAL_MS;
             if (!isRefusal(error)) await within(patience, [withdrawals.add(key, claim.ttl === Infinity)]);
@@ -68,12 +70,21 @@ async function claimWithKey(
     let sent = Infinity;
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
+    let isLong = rest() > SHORT_WAIT_MS_MAX;
     const body = () => {
         sent = Math.min(sent, now()); // the time before its first turn does not count against the lease
-        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) };
+        const left = isLong ? rest() : Math.min(rest(), SHORT_WAIT_MS_MAX);
+        const wait = left < WAIT_MS_MAX ? span(left) : "forever";
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait };
     };
-    const request = { method: "POST", path, body, key, wait: rest(), signal, deadline } as const;
-    const { body: grant } = await transport.send<GrantBody>(request);
+    const send = () => transport.send<GrantBody>({ method: "POST", path, body, key, wait: rest(), signal, deadline });
+    const { body: grant } = await send().catch((error: unknown) => {
+        const mayBeTooLong =
+            error instanceof TenureError && (error.problem?.field === "wait" || error.code === "invalid");
+        if (!isLong || !mayBeTooLong) throw error;
+        isLong = false;
+        return send(); // with the same key, since a newer server may have queued the claim
+    });
     if (path.endsWith(":take") && !grant.item) throw new LockLost("the attempt had ended when its answer arrived");
     const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout, atLeast }, sent);
     // Without renewals too, the time in the queue must not count against the ttl.

@@ -1,4 +1,5 @@
 import { type Wanted, coveringLock, refuseDeadlock } from "./blocks.js";
+import { type Booking, book, cancel } from "./bookings.js";
 import { type Verified, acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired, TenureError } from "./errors.js";
 import type { Lease } from "./lease.js";
@@ -8,6 +9,7 @@ import { type Name, type Pairs, type Value, lockPath, nameText, pairsJson } from
 import type * as api from "./openapi.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
 import type { PoolOptions, PushOptions, RequestOptions, TakeOptions, VerifyOptions } from "./options.js";
+import type { BookingOptions, PoolBookingOptions } from "./options.js";
 import { OwnedLock } from "./owned.js";
 import { type ClientOptions, settingsOf } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
@@ -140,6 +142,29 @@ export class Client implements AsyncDisposable {
     async adopt(name: Name, token: string, { renew = true, exclusive, signal }: AdoptOptions = {}): Promise<Lock> {
         const takeOver = exclusive ? adoptExclusively : adopt;
         return new Lock(await takeOver(this.#transport, { path: lockPath(name), token, signal }, renew));
+    }
+
+    /**
+     * Books a lock, and returns at once. If the lock is held, the booking waits without this program. Nothing renews it.
+     * After an `Unavailable` or an abort it may exist.
+     */
+    async bookWhenFree(name: Name, options: BookingOptions): Promise<Booking> {
+        return book(this.#transport, lockPath(name), { holder: this.#holder, ...options });
+    }
+
+    /** Like `bookWhenFree`, for one of the locks with these labels. */
+    async bookFromPool(labels: Pairs, { any = "first", ...options }: PoolBookingOptions): Promise<Booking> {
+        return book(this.#transport, "locks", { holder: this.#holder, ...options, any, labels: pairsJson(labels) });
+    }
+
+    /** Ends a booking of `bookWhenFree`, even if it has begun. Returns whether there was one. */
+    async cancelBooking(name: Name, owner: string, { signal }: Cancellable = {}): Promise<boolean> {
+        return cancel(this.#transport, { owner, lock: nameText(name) }, signal);
+    }
+
+    /** Like `cancelBooking`, for a booking of `bookFromPool` with the same labels. */
+    async cancelPoolBooking(labels: Pairs, owner: string, { signal }: Cancellable = {}): Promise<boolean> {
+        return cancel(this.#transport, { owner, labels: pairsJson(labels) }, signal);
     }
 
     /** The grant by which an `owner` of this client's user holds a lock, or `null`. */

@@ -26,7 +26,7 @@ export class NotAcquired extends TenureError {
     }
 }
 
-/** The `owner` of a claim already holds the lock. */
+/** The `owner` of a claim already holds the lock, or has a waiting booking for it. */
 export class Owned extends TenureError {
     override readonly name = "Owned";
 }
@@ -71,7 +71,10 @@ export function refusal(problem: ProblemBody): TenureError {
 
 function adviceFor({ code, field }: ProblemBody): string {
     if (code === "unauthenticated") return `; ${API_KEY_ADVICE}`;
-    const isOld = code === "unknown-field" && (field === "owner" || field === "adopt");
+    if (code !== "unknown-field") return "";
+    if (field === "detached" || field === "shorten")
+        return "; waiting bookings and shortening need version 0.5 on all servers";
+    const isOld = field === "owner" || field === "adopt";
     return isOld ? "; owners and exclusive adoption need version 0.3 on all servers" : "";
 }
 

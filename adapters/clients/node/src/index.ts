@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 export { currentLock } from "./blocks.js";
+export type { Booking } from "./bookings.js";
 export { Client } from "./client.js";
 export type { Group, Names } from "./client.js";
 export type { Mode } from "./modes.js";

@@ -86,6 +86,8 @@ export interface components {
             owner?: string;
             /** @description Answer 202 if the claim still waits after this time, 10 ms to 50 s. Repeat the request within 4 s, with the same `Idempotency-Key`. When the claim's turn comes after more than 250 ms, the open request gets 202 with position 0, and the next request gets the lock. Earlier repeats at the same server write nothing to the log. */
             ask_again?: string;
+            /** @description Book when free: if the claim has to wait, answer 202, and grant it later without a client. For one lock or `labels`. Needs `owner`, and `ttl` or `expires`. `wait` defaults to `30d`. */
+            detached?: boolean;
         };
         TakeItemRequest: {
             /** @description Only matching pairs, such as `kind="web"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`. */
@@ -437,6 +439,10 @@ export interface components {
             priority?: number;
             /** @description The claim waits for the removal of a taint. Meanwhile all others go first. */
             tainted?: boolean;
+            /** @description The user who made the claim. Not in lists of locks or sessions, or in `ahead`. */
+            user?: string;
+            /** @description The owner that the claim named. It is shown where `user` is. */
+            owner?: string;
         };
         /** @description The data on a lock. */
         CardBody: {
@@ -491,6 +497,8 @@ export interface components {
             limit?: components["schemas"]["LimitFullBody"] | null;
             /** @description The holders that block the request. */
             holders?: components["schemas"]["BlockingHolderBody"][];
+            /** @description The `holder` of the waiting claim for which a free device is kept. */
+            kept_for?: string | null;
             /**
              * Format: uint64
              * @description The last known position in the queue.

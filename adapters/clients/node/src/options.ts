@@ -52,6 +52,16 @@ export interface PoolOptions extends CampaignOptions, Pick<LockOptions, "any" | 
     mode?: Mode;
 }
 
+export interface BookingOptions extends Cancellable, Pick<LockOptions, "priority" | "tolerates"> {
+    owner: string;
+    /** How long the booking lasts, from its grant. */
+    ttl: Duration;
+    /** How long it may wait. Default: 30 days, which is the maximum. */
+    wait?: Duration;
+}
+
+export interface PoolBookingOptions extends BookingOptions, Pick<LockOptions, "any"> {}
+
 export interface LimitsOptions extends ClaimOptions, Pick<api.AcquireLocksRequest, "permits" | "priority"> {}
 
 export interface AdoptOptions extends Cancellable, Pick<ClaimOptions, "renew"> {

@@ -5,7 +5,7 @@ import { type Request, newKey } from "./net/request.js";
 import type { Transport } from "./net/transport.js";
 import type { ReleasedBody, RenewedBody } from "./openapi.js";
 import type { Cancellable, RenewOptions } from "./options.js";
-import { millis, span } from "./time.js";
+import { type Duration, millis, span } from "./time.js";
 
 /**
  * A grant that was found by its owner. The client neither renews nor releases it by itself.
@@ -37,8 +37,17 @@ export class OwnedLock {
      */
     async renew({ ttl, signal }: RenewOptions = {}): Promise<number> {
         const body = ttl === undefined ? {} : { ttl: span(millis("ttl", ttl)) };
+        return this.#restart({ body, signal });
+    }
+
+    /** Like `renew`, but the lease may end earlier than before. */
+    async shorten(ttl: Duration, { signal }: Cancellable = {}): Promise<number> {
+        return this.#restart({ body: { ttl: span(millis("ttl", ttl)), shorten: true }, key: newKey(), signal });
+    }
+
+    async #restart(request: Pick<Request, "body" | "key" | "signal">): Promise<number> {
         try {
-            return lengthOf(await this.#send<RenewedBody>("", { method: "PATCH", body, signal }));
+            return lengthOf(await this.#send<RenewedBody>("", { method: "PATCH", ...request }));
         } catch (cause) {
             if (!hasCode(cause, "not-held")) throw cause;
             throw new LockLost(`the grant ${this.fence} of the owner ${this.#owner} has ended`, { cause });

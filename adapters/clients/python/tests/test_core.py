@@ -362,7 +362,7 @@ class Rules(Core):
         self.script(answer(423, code="wait-timeout"), answer(409, code="over"), answer())
         self.lease(wait="2d")
         self.assertEqual(len(set(self.headers("Idempotency-Key"))), 3)
-        self.assertIn(b'"wait": "86400000ms"', self.attempts[0].send.body or b"")
+        self.assertIn(b'"wait": "172800000ms"', self.attempts[0].send.body or b"")
 
     def test_a_release_is_repeated_with_its_key_while_the_servers_remember_it(self) -> None:
         ending = Ending(self.lease())

@@ -34,7 +34,7 @@ type request struct {
 	Shared               bool
 	Renew                *bool
 	Permits, Capacity    int
-	Prefix               string
+	Prefix, Pick         string
 	Count, Tasks         int
 	Priority             *int
 	Mode, Any, Tolerates string

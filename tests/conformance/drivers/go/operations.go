@@ -20,8 +20,17 @@ func serve(ctx context.Context, r request) (object, error) {
 		return object{}, connect(r)
 	case "lock", "take", "campaign", "adopt":
 		return claim(ctx, c, r)
-	case "find_owned", "verify_owned", "renew_owned", "release_owned":
+	case "find_owned", "verify_owned", "renew_owned", "shorten_owned", "release_owned":
 		return serveOwned(ctx, c, r)
+	case "book":
+		return book(ctx, c, r)
+	case "cancel_booking":
+		cancel := c.CancelBooking
+		if r.Labels != "" {
+			cancel = c.CancelPoolBooking
+		}
+		ended, err := cancel(ctx, cmp.Or(r.Labels, r.Name), r.Owner)
+		return object{"ended": ended}, err
 	case "close":
 		return object{}, c.Close()
 	case "cancel":
@@ -81,6 +90,9 @@ func serveOwned(ctx context.Context, c *tenure.Client, r request) (object, error
 	case "renew_owned":
 		lasts, err := lock.Renew(ctx, millis(r.TTL))
 		return object{"lasts_ms": lasts.Milliseconds()}, err
+	case "shorten_owned":
+		lasts, err := lock.Shorten(ctx, millis(r.TTL))
+		return object{"lasts_ms": lasts.Milliseconds()}, err
 	case "release_owned":
 		return object{}, lock.Release(ctx)
 	}
@@ -90,6 +102,22 @@ func serveOwned(ctx context.Context, c *tenure.Client, r request) (object, error
 	}
 	objects.Store(r.ID, lock)
 	return object{"fence": strconv.FormatUint(lock.Fence(), 10)}, nil
+}
+
+func book(ctx context.Context, c *tenure.Client, r request) (object, error) {
+	send := c.BookWhenFree
+	if r.Labels != "" {
+		send = c.BookFromPool
+	}
+	terms := []tenure.Option{tenure.Pick(r.Pick)}
+	if r.Wait != nil {
+		terms = append(terms, tenure.Wait(millis(*r.Wait)))
+	}
+	booking, err := send(ctx, cmp.Or(r.Labels, r.Name), r.Owner, millis(r.TTL), terms...)
+	if booking.Queued() {
+		return object{"ticket": booking.Ticket, "position": booking.Position}, err
+	}
+	return object{"lock": booking.Name, "fence": strconv.FormatUint(booking.Fence, 10)}, err
 }
 
 func connect(r request) error {
@@ -171,7 +199,7 @@ func burst(ctx context.Context, c *tenure.Client, r request) (first error) {
 }
 
 func options(r request) []tenure.Option {
-	all := []tenure.Option{tenure.TTL(millis(r.TTL)), tenure.Fields(r.Fields), tenure.AtLeast(millis(r.AtLeast))}
+	all := []tenure.Option{tenure.TTL(millis(r.TTL)), tenure.Fields(r.Fields), tenure.AtLeast(millis(r.AtLeast)), tenure.Pick(r.Pick)}
 	if r.Owner != "" {
 		all = append(all, tenure.Owner(r.Owner))
 	}

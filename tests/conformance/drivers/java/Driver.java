@@ -19,6 +19,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.LongStream;
+import tenure.Booking;
 import tenure.Client;
 import tenure.HeldLock;
 import tenure.Item;
@@ -110,6 +111,12 @@ public final class Driver {
                 Duration ttl = Duration.ofMillis(request.number("ttl_ms"));
                 yield Map.of("lasts_ms", (ttl.isZero() ? booking.renew() : booking.renew(ttl)).toMillis());
             }
+            case "shorten_owned" ->
+                Map.of("lasts_ms", booking.shorten(Duration.ofMillis(request.number("ttl_ms"))).toMillis());
+            case "book" -> book(request, client);
+            case "cancel_booking" -> Map.of("ended", request.has("labels")
+                ? client.cancelPoolBooking(request.text("labels"), request.text("owner"))
+                : client.cancelBooking(name, request.text("owner")));
             default -> {
                 perform(request, client);
                 yield Map.of();
@@ -157,6 +164,17 @@ public final class Driver {
             return client.admit(Options.pairs(request.text("limits")), options);
         }
         return request.has("any") ? client.lockAny(names, options) : client.lockAll(names, options);
+    }
+
+    private static Map<String, ?> book(Json request, Client client) throws InterruptedException {
+        Duration ttl = Duration.ofMillis(request.number("ttl_ms"));
+        Booking booking = request.has("labels")
+            ? client.bookFromPool(request.text("labels"), request.text("owner"), ttl, Options.ofClaim(request))
+            : client.bookWhenFree(request.text("name"), request.text("owner"), ttl, Options.ofClaim(request));
+        if (booking.isQueued()) {
+            return Map.of("ticket", booking.ticket(), "position", booking.position());
+        }
+        return Map.of("lock", booking.name(), "fence", Long.toString(booking.fence()));
     }
 
     private static int burst(Json request, Client client) throws InterruptedException {

@@ -54,7 +54,7 @@ final class Options {
         int number = (int) request.number(key);
         return switch (key) {
             case "ttl_ms" -> options.ttl(Duration.ofMillis(request.number(key)));
-            case "wait_ms" -> options.maxWait(Duration.ofMillis(number));
+            case "wait_ms" -> options.maxWait(Duration.ofMillis(request.number(key)));
             case "timeout_ms" -> options.timeout(Duration.ofMillis(number));
             case "at_least_ms" -> options.atLeast(Duration.ofMillis(number));
             case "renew" -> request.isTrue(key) ? options : options.withoutRenewal();
@@ -66,6 +66,7 @@ final class Options {
             case "limits" -> options.limits(pairs(request.text(key)));
             case "tolerates" -> options.tolerates(request.text(key));
             case "owner" -> options.owner(request.text(key));
+            case "pick" -> options.pick(request.text(key));
             default -> options;
         };
     }

@@ -24,7 +24,7 @@ type Answer struct {
 }
 
 // errRepeat asks for another attempt at the same server.
-var errRepeat = errors.New("the API key or the zone has changed")
+var errRepeat = errors.New("the API key, the zone or the wait has changed")
 
 // attempt sends the request to one server. A refusal has both an answer and an error.
 func (c *call) attempt(ctx context.Context, s *server, index uint64) (*Answer, error) {
@@ -84,6 +84,10 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 	if !c.r.isAbsolute() && root != defaultRoot && c.leaveMissingZone(ctx, err) {
 		return nil, errRepeat
 	}
+	if refusal, ok := err.(*Refusal); ok && c.r.HasLongWait && (refusal.field == "wait" || refusal.Code == "invalid") {
+		c.r.HasLongWait = false
+		return nil, errRepeat
+	}
 	if s.isLearned() && isUnauthenticated(err) { // not final: a configured server may need no API key
 		return a, errors.New(err.Error())
 	}
@@ -120,8 +124,8 @@ func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err err
 	body := r.Body
 	if r.Claim != nil {
 		claim := maps.Clone(r.Claim)
-		if r.WaitsUntil != 0 { // without any wait, the refusal would be "held"
-			claim["wait"] = Millis(min(max(r.WaitsUntil-c.t.Now(), time.Millisecond), MaxWait))
+		if r.WaitsUntil != 0 {
+			claim["wait"] = c.remainingWait()
 			if e.askAgain = c.askAgain; !c.isWaiting && c.t.turns.isBusy() {
 				e.askAgain = busyAskAgain
 			}
@@ -192,7 +196,7 @@ func (c *call) read(ctx context.Context, s *server, res *response, sent time.Dur
 		}
 		return a, refusal
 	}
-	if res.status == http.StatusAccepted && !c.r.IsRaw {
+	if res.status == http.StatusAccepted && !c.r.IsRaw && !c.r.IsBooking {
 		return a, errStillWaiting
 	}
 	return a, nil

@@ -63,7 +63,7 @@ func newCall(ctx context.Context, t *Transport, r *Request) *call {
 	c := &call{t: t, r: r, created: t.Now(), endTurn: func() {}, pause: firstPause, failures: map[*server]error{}}
 	c.patience = cmp.Or(r.Patience, t.Patience())
 	c.deadline, c.silence = t.Now()+c.patience, c.patience/3
-	share := MaxWait // of the program's timeout
+	share := maxWait // of the program's timeout
 	if deadline, ok := ctx.Deadline(); ok {
 		share = max(time.Until(deadline)/3, minSilence)
 	}

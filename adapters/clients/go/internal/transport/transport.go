@@ -78,6 +78,7 @@ type Request struct {
 	Body          any
 	Claim         map[string]any // the body of a claim or an adoption, without a wait
 	WaitsUntil    time.Duration  // when the wait of a claim ends, or 0 if it tries once
+	HasLongWait   bool           // its attempts ask for more than MaxShortWait, until a server refuses that
 	Token         string
 	IfMatch       uint64 // the fencing token of the only grant that it may affect, or 0
 	Key           Key
@@ -86,6 +87,7 @@ type Request struct {
 	Poll          time.Duration // how long a server may hold a long poll
 	IsRenewal     bool
 	IsRaw         bool // the program wrote it, so it has no older form, and 202 is an answer
+	IsBooking     bool // 202 is an answer
 	OutlivesClose bool // it goes on after the client is closed
 
 	isWithdrawal bool

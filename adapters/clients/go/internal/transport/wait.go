@@ -7,13 +7,27 @@ import (
 )
 
 const (
-	// MaxWait is the longest wait that a server accepts.
-	MaxWait = 24 * time.Hour
+	// maxWait is the longest wait that a server accepts.
+	maxWait = 30 * 24 * time.Hour
+	// MaxShortWait is the same while a server is older than version 0.5.
+	MaxShortWait = 24 * time.Hour
 	// An attempt that ends this long after its timeout shows that the client was paused.
 	minClientPause = time.Second
 )
 
 var errAskAgain = errors.New("the claim still waits")
+
+// remainingWait returns the field "wait" of the next attempt.
+func (c *call) remainingWait() string {
+	left := max(c.r.WaitsUntil-c.t.Now(), time.Millisecond) // without any wait, the refusal would be "held"
+	if !c.r.HasLongWait {
+		left = min(left, MaxShortWait)
+	}
+	if left >= maxWait {
+		return "forever"
+	}
+	return Millis(left)
+}
 
 // await sends an attempt of a claim that may wait, for which a healthy server is silent.
 func (c *call) await(ctx context.Context, s *server, e exchange) (*response, error) {

@@ -12,7 +12,7 @@ import (
 
 const defaultRoot = "/v1"
 
-var zoneRoute = regexp.MustCompile(`^(locks|tickets|claims|events|history|sessions|limits|queues)\b`)
+var zoneRoute = regexp.MustCompile(`^(locks|tickets|bookings|claims|events|history|sessions|limits|queues)\b`)
 
 // A zone is where all requests go, except those with an absolute path.
 type zone struct {

@@ -10,7 +10,9 @@ const lease_js_1 = require("./lease.js");
 const time_js_1 = require("./time.js");
 const request_js_1 = require("./net/request.js");
 /** The longest wait that the servers accept. */
-const WAIT_MS_MAX = 86_400_000;
+const WAIT_MS_MAX = 30 * time_js_1.DAY_MS;
+/** The same while a server is older than version 0.5. */
+const SHORT_WAIT_MS_MAX = time_js_1.DAY_MS;
 /** How long a call that has failed waits for its withdrawal. */
 const WITHDRAWAL_MS = 100;
 /** How long after a `timeout` the servers may end the wait. With the withdrawal it stays below a second. */
@@ -28,14 +30,14 @@ async function acquire(transport, withdrawals, given) {
         claim.signal?.throwIfAborted();
         transport.closed.throwIfAborted();
         const key = (0, request_js_1.newKey)(Infinity); // the servers keep it while the claim waits or holds the lock
-        const until = Math.min(end, (0, time_js_1.now)() + WAIT_MS_MAX);
+        const isLong = end - (0, time_js_1.now)() > SHORT_WAIT_MS_MAX;
         const isWithinWait = (0, time_js_1.now)() < end; // if so, a pause of the process does not make this claim the last
         try {
-            return await claimWithKey(transport, claim, key, until);
+            return await claimWithKey(transport, claim, key, end);
         }
         catch (error) {
             const hasMissedGrant = (0, errors_js_1.hasCode)(error, "over", "not-held", "lost") && (isWithinWait || (0, time_js_1.now)() < end + transport.patience);
-            const mayWaitLonger = (0, errors_js_1.hasCode)(error, "wait-timeout", "no-item") && until < end;
+            const mayWaitLonger = (0, errors_js_1.hasCode)(error, "wait-timeout", "no-item") && isLong && (0, time_js_1.now)() < end;
             // The next claim must not find the missed grant in its way.
             const patience = hasMissedGrant ? Math.min(abort_js_1.CLEANUP_MS, claim.deadline - (0, time_js_1.now)()) : WITHDRAWAL_MS;
             if (!isRefusal(error))
@@ -54,12 +56,21 @@ async function claimWithKey(transport, claim, key, until) {
     let sent = Infinity;
     // A wait of 0 would end with `held` instead of `wait-timeout`.
     const rest = () => (claim.wait > 0 ? Math.max(1, until - (0, time_js_1.now)()) : 0);
+    let isLong = rest() > SHORT_WAIT_MS_MAX;
     const body = () => {
         sent = Math.min(sent, (0, time_js_1.now)()); // the time before its first turn does not count against the lease
-        return { ...claim.fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait: (0, time_js_1.span)(rest()) };
+        const left = isLong ? rest() : Math.min(rest(), SHORT_WAIT_MS_MAX);
+        const wait = left < WAIT_MS_MAX ? (0, time_js_1.span)(left) : "forever";
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait };
     };
-    const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
-    const { body: grant } = await transport.send(request);
+    const send = () => transport.send({ method: "POST", path, body, key, wait: rest(), signal, deadline });
+    const { body: grant } = await send().catch((error) => {
+        const mayBeTooLong = error instanceof errors_js_1.TenureError && (error.problem?.field === "wait" || error.code === "invalid");
+        if (!isLong || !mayBeTooLong)
+            throw error;
+        isLong = false;
+        return send(); // with the same key, since a newer server may have queued the claim
+    });
     if (path.endsWith(":take") && !grant.item)
         throw new errors_js_1.LockLost("the attempt had ended when its answer arrived");
     const lease = new lease_js_1.Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout, atLeast }, sent);

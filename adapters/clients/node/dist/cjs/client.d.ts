@@ -1,7 +1,9 @@
+import { type Booking } from "./bookings.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import { type Name, type Pairs, type Value } from "./names.js";
 import type { AdoptOptions, CampaignOptions, Cancellable, LimitsOptions, LockOptions } from "./options.js";
 import type { PoolOptions, PushOptions, RequestOptions, TakeOptions, VerifyOptions } from "./options.js";
+import type { BookingOptions, PoolBookingOptions } from "./options.js";
 import { OwnedLock } from "./owned.js";
 import { type ClientOptions } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState } from "./state.js";
@@ -41,6 +43,17 @@ export declare class Client implements AsyncDisposable {
      * and fails with `not-leased` if another process renews meanwhile.
      */
     adopt(name: Name, token: string, { renew, exclusive, signal }?: AdoptOptions): Promise<Lock>;
+    /**
+     * Books a lock, and returns at once. If the lock is held, the booking waits without this program. Nothing renews it.
+     * After an `Unavailable` or an abort it may exist.
+     */
+    bookWhenFree(name: Name, options: BookingOptions): Promise<Booking>;
+    /** Like `bookWhenFree`, for one of the locks with these labels. */
+    bookFromPool(labels: Pairs, { any, ...options }: PoolBookingOptions): Promise<Booking>;
+    /** Ends a booking of `bookWhenFree`, even if it has begun. Returns whether there was one. */
+    cancelBooking(name: Name, owner: string, { signal }?: Cancellable): Promise<boolean>;
+    /** Like `cancelBooking`, for a booking of `bookFromPool` with the same labels. */
+    cancelPoolBooking(labels: Pairs, owner: string, { signal }?: Cancellable): Promise<boolean>;
     /** The grant by which an `owner` of this client's user holds a lock, or `null`. */
     findOwned(name: Name, owner: string, { signal }?: Cancellable): Promise<OwnedLock | null>;
     /** Whether the grant with this fencing token still holds the lock. */

@@ -2,6 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Client = void 0;
 const blocks_js_1 = require("./blocks.js");
+const bookings_js_1 = require("./bookings.js");
 const claim_js_1 = require("./claim.js");
 const errors_js_1 = require("./errors.js");
 const lock_js_1 = require("./lock.js");
@@ -108,6 +109,25 @@ class Client {
     async adopt(name, token, { renew = true, exclusive, signal } = {}) {
         const takeOver = exclusive ? claim_js_1.adoptExclusively : claim_js_1.adopt;
         return new lock_js_1.Lock(await takeOver(this.#transport, { path: (0, names_js_1.lockPath)(name), token, signal }, renew));
+    }
+    /**
+     * Books a lock, and returns at once. If the lock is held, the booking waits without this program. Nothing renews it.
+     * After an `Unavailable` or an abort it may exist.
+     */
+    async bookWhenFree(name, options) {
+        return (0, bookings_js_1.book)(this.#transport, (0, names_js_1.lockPath)(name), { holder: this.#holder, ...options });
+    }
+    /** Like `bookWhenFree`, for one of the locks with these labels. */
+    async bookFromPool(labels, { any = "first", ...options }) {
+        return (0, bookings_js_1.book)(this.#transport, "locks", { holder: this.#holder, ...options, any, labels: (0, names_js_1.pairsJson)(labels) });
+    }
+    /** Ends a booking of `bookWhenFree`, even if it has begun. Returns whether there was one. */
+    async cancelBooking(name, owner, { signal } = {}) {
+        return (0, bookings_js_1.cancel)(this.#transport, { owner, lock: (0, names_js_1.nameText)(name) }, signal);
+    }
+    /** Like `cancelBooking`, for a booking of `bookFromPool` with the same labels. */
+    async cancelPoolBooking(labels, owner, { signal } = {}) {
+        return (0, bookings_js_1.cancel)(this.#transport, { owner, labels: (0, names_js_1.pairsJson)(labels) }, signal);
     }
     /** The grant by which an `owner` of this client's user holds a lock, or `null`. */
     async findOwned(name, owner, { signal } = {}) {

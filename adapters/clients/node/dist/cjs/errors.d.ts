@@ -17,7 +17,7 @@ export declare class NotAcquired extends TenureError {
     /** The names of the holders that were in the way. */
     get holders(): string[];
 }
-/** The `owner` of a claim already holds the lock. */
+/** The `owner` of a claim already holds the lock, or has a waiting booking for it. */
 export declare class Owned extends TenureError {
     readonly name = "Owned";
 }

@@ -24,7 +24,7 @@ class NotAcquired extends TenureError {
     }
 }
 exports.NotAcquired = NotAcquired;
-/** The `owner` of a claim already holds the lock. */
+/** The `owner` of a claim already holds the lock, or has a waiting booking for it. */
 class Owned extends TenureError {
     name = "Owned";
 }
@@ -65,7 +65,11 @@ function refusal(problem) {
 function adviceFor({ code, field }) {
     if (code === "unauthenticated")
         return `; ${API_KEY_ADVICE}`;
-    const isOld = code === "unknown-field" && (field === "owner" || field === "adopt");
+    if (code !== "unknown-field")
+        return "";
+    if (field === "detached" || field === "shorten")
+        return "; waiting bookings and shortening need version 0.5 on all servers";
+    const isOld = field === "owner" || field === "adopt";
     return isOld ? "; owners and exclusive adoption need version 0.3 on all servers" : "";
 }
 /** Whether `error` has one of these codes. */

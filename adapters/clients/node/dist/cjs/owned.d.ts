@@ -1,4 +1,5 @@
 import type { Cancellable, RenewOptions } from "./options.js";
+import { type Duration } from "./time.js";
 /**
  * A grant that was found by its owner. The client neither renews nor releases it by itself.
  * Its methods never affect a later grant of the owner.
@@ -14,6 +15,8 @@ export declare class OwnedLock {
      * has revoked it. Rejects with a `LockLost` if the grant has ended.
      */
     renew({ ttl, signal }?: RenewOptions): Promise<number>;
+    /** Like `renew`, but the lease may end earlier than before. */
+    shorten(ttl: Duration, { signal }?: Cancellable): Promise<number>;
     /** Frees the lock. If the grant has ended, it logs a warning. */
     release({ signal }?: Cancellable): Promise<void>;
 }

@@ -32,8 +32,15 @@ class OwnedLock {
      */
     async renew({ ttl, signal } = {}) {
         const body = ttl === undefined ? {} : { ttl: (0, time_js_1.span)((0, time_js_1.millis)("ttl", ttl)) };
+        return this.#restart({ body, signal });
+    }
+    /** Like `renew`, but the lease may end earlier than before. */
+    async shorten(ttl, { signal } = {}) {
+        return this.#restart({ body: { ttl: (0, time_js_1.span)((0, time_js_1.millis)("ttl", ttl)), shorten: true }, key: (0, request_js_1.newKey)(), signal });
+    }
+    async #restart(request) {
         try {
-            return (0, lease_js_1.lengthOf)(await this.#send("", { method: "PATCH", body, signal }));
+            return (0, lease_js_1.lengthOf)(await this.#send("", { method: "PATCH", ...request }));
         }
         catch (cause) {
             if (!(0, errors_js_1.hasCode)(cause, "not-held"))

@@ -1,9 +1,10 @@
 import { CLEANUP_MS, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease } from "./lease.js";
-import { now, span } from "./time.js";
+import { DAY_MS, now, span } from "./time.js";
 import { newKey } from "./net/request.js";
-const WAIT_MS_MAX = 86_400_000;
+const WAIT_MS_MAX = 30 * DAY_MS;
+const SHORT_WAIT_MS_MAX = DAY_MS;
 const WITHDRAWAL_MS = 100;
 const VERDICT_MS = 850;
 const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
@@ -17,14 +18,14 @@ export async function acquire(transport, withdrawals, given) {
         claim.signal?.throwIfAborted();
         transport.closed.throwIfAborted();
         const key = newKey(Infinity);
-        const until = Math.min(end, now() + WAIT_MS_MAX);
+        const isLong = end - now() > SHORT_WAIT_MS_MAX;
         const isWithinWait = now() < end;
         try {
-            return await claimWithKey(transport, claim, key, until);
+            return await claimWithKey(transport, claim, key, end);
         }
         catch (error) {
             const hasMissedGrant = hasCode(error, "over", "not-held", "lost") && (isWithinWait || now() < end + transport.patience);
-            const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && until < end;
+            const mayWaitLonger = hasCode(error, "wait-timeout", "no-item") && isLong && now() < end;
             const patience = hasMissedGrant ? Math.min(CLEANUP_MS, claim.deadline - now()) : WITHDRAWAL_MS;
             if (!isRefusal(error))
                 await within(patience, [withdrawals.add(key, claim.ttl === Infinity)]);
@@ -40,12 +41,21 @@ async function claimWithKey(transport, claim, key, until) {
     const { path, ttl, renews, mayHaveDelay, timeout, atLeast, signal, deadline } = claim;
     let sent = Infinity;
     const rest = () => (claim.wait > 0 ? Math.max(1, until - now()) : 0);
+    let isLong = rest() > SHORT_WAIT_MS_MAX;
     const body = () => {
         sent = Math.min(sent, now());
-        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait: span(rest()) };
+        const left = isLong ? rest() : Math.min(rest(), SHORT_WAIT_MS_MAX);
+        const wait = left < WAIT_MS_MAX ? span(left) : "forever";
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait };
     };
-    const request = { method: "POST", path, body, key, wait: rest(), signal, deadline };
-    const { body: grant } = await transport.send(request);
+    const send = () => transport.send({ method: "POST", path, body, key, wait: rest(), signal, deadline });
+    const { body: grant } = await send().catch((error) => {
+        const mayBeTooLong = error instanceof TenureError && (error.problem?.field === "wait" || error.code === "invalid");
+        if (!isLong || !mayBeTooLong)
+            throw error;
+        isLong = false;
+        return send();
+    });
     if (path.endsWith(":take") && !grant.item)
         throw new LockLost("the attempt had ended when its answer arrived");
     const lease = new Lease(transport, grant, { ttl, renews, mayHaveDelay, timeout, atLeast }, sent);

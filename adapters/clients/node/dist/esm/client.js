@@ -1,4 +1,5 @@
 import { coveringLock, refuseDeadlock } from "./blocks.js";
+import { book, cancel } from "./bookings.js";
 import { acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired, TenureError } from "./errors.js";
 import { Item, Leadership, Lock } from "./lock.js";
@@ -82,6 +83,18 @@ export class Client {
     async adopt(name, token, { renew = true, exclusive, signal } = {}) {
         const takeOver = exclusive ? adoptExclusively : adopt;
         return new Lock(await takeOver(this.#transport, { path: lockPath(name), token, signal }, renew));
+    }
+    async bookWhenFree(name, options) {
+        return book(this.#transport, lockPath(name), { holder: this.#holder, ...options });
+    }
+    async bookFromPool(labels, { any = "first", ...options }) {
+        return book(this.#transport, "locks", { holder: this.#holder, ...options, any, labels: pairsJson(labels) });
+    }
+    async cancelBooking(name, owner, { signal } = {}) {
+        return cancel(this.#transport, { owner, lock: nameText(name) }, signal);
+    }
+    async cancelPoolBooking(labels, owner, { signal } = {}) {
+        return cancel(this.#transport, { owner, labels: pairsJson(labels) }, signal);
     }
     async findOwned(name, owner, { signal } = {}) {
         const path = lockPath(name);

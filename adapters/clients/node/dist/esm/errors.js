@@ -47,7 +47,11 @@ export function refusal(problem) {
 function adviceFor({ code, field }) {
     if (code === "unauthenticated")
         return `; ${API_KEY_ADVICE}`;
-    const isOld = code === "unknown-field" && (field === "owner" || field === "adopt");
+    if (code !== "unknown-field")
+        return "";
+    if (field === "detached" || field === "shorten")
+        return "; waiting bookings and shortening need version 0.5 on all servers";
+    const isOld = field === "owner" || field === "adopt";
     return isOld ? "; owners and exclusive adoption need version 0.3 on all servers" : "";
 }
 export function hasCode(error, ...codes) {

@@ -18,8 +18,14 @@ export class OwnedLock {
     }
     async renew({ ttl, signal } = {}) {
         const body = ttl === undefined ? {} : { ttl: span(millis("ttl", ttl)) };
+        return this.#restart({ body, signal });
+    }
+    async shorten(ttl, { signal } = {}) {
+        return this.#restart({ body: { ttl: span(millis("ttl", ttl)), shorten: true }, key: newKey(), signal });
+    }
+    async #restart(request) {
         try {
-            return lengthOf(await this.#send("", { method: "PATCH", body, signal }));
+            return lengthOf(await this.#send("", { method: "PATCH", ...request }));
         }
         catch (cause) {
             if (!hasCode(cause, "not-held"))

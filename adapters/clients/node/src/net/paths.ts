@@ -11,7 +11,7 @@ export function withNamesInQuery(path: string): string {
 
 /** Whether the path is absolute, and of a route that each zone has, but names no zone. */
 export function isInDefaultZone(path: string): boolean {
-    return /^\/v1\/(locks|tickets|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
+    return /^\/v1\/(locks|tickets|bookings|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
 }
 
 /** Throws if the answer is about another lock than the path. A proxy can only have removed `/` or `.`. */

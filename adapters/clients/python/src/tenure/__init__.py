@@ -6,6 +6,7 @@ with tenure.Client().lock("deploy/prod", ttl="30s") as lock:
 
 from typing import TYPE_CHECKING
 
+from ._bookings import Booking
 from ._errors import Deadlock, LockLost, NotAcquired, Owned, TenureError, Unavailable
 from ._modes import Mode
 from ._names import Name, Pairs, path
@@ -43,6 +44,7 @@ __all__ = [
     "AsyncLeadership",
     "AsyncLock",
     "AsyncOwnedLock",
+    "Booking",
     "Changes",
     "Claim",
     "Client",

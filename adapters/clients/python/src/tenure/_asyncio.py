@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
 from concurrent.futures import Future
 from typing import Any, Concatenate, Literal, ParamSpec, Self, TypeVar, overload
 
-from . import _requests
+from . import _bookings, _requests
 from ._claims import BaseClaim, Block
 from ._client import BaseClient
 from ._cluster.messages import WAIT_MAX
@@ -151,6 +151,11 @@ class AsyncOwnedLock(BaseOwnedLock):
         runtime = self._loops.current()
         return await runtime.run(self._renew(runtime, ttl, timeout))
 
+    async def shorten(self, ttl: Duration, *, timeout: Duration | None = None) -> float:
+        """Like `renew`, but the lease may end earlier than before."""
+        runtime = self._loops.current()
+        return await runtime.run(self._shorten(runtime, ttl, timeout))
+
     async def release(self, *, timeout: Duration | None = None) -> None:
         """Frees the lock. It also succeeds if the grant has ended."""
         runtime = self._loops.current()
@@ -289,6 +294,8 @@ class AsyncClient(
     inspect = _awaitable(_requests.inspect)
     verify = _awaitable(_requests.verify)
     request = _awaitable(_requests.request)
+    book_when_free = _awaitable(_bookings.book_when_free)
+    cancel_booking = _awaitable(_bookings.cancel_booking)
 
     async def find_owned(
         self, name: Name, owner: str, *, timeout: Duration | None = None

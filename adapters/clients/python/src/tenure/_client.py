@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Generic, Literal, TypeVar
 
 from . import _names
+from ._bookings import Pick
 from ._cluster.routes import Route, lock_route
 from ._cluster.servers import Servers
 from ._grants import ClaimSpec
@@ -58,7 +59,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         if traceparent is not None and not callable(traceparent):
             raise TypeError("traceparent must be a function that returns the header's value")
         self._servers = Servers(Settings(urls, api_key, ca, zone, discovery), lasts, traceparent)
-        self._holder = holder
+        self._servers.holder = holder
 
     @property
     def urls(self) -> tuple[str, ...]:
@@ -74,7 +75,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         timeout: Duration | None = None,
         shared: bool = False,
         mode: Mode | Sequence[Mode] | None = None,
-        any: bool | Literal["first", "random", "round-robin"] = False,
+        any: bool | Pick = False,
         permits: int | None = None,
         capacity: int | None = None,
         limits: Pairs | None = None,
@@ -137,6 +138,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         labels: Pairs,
         *,
         count: int = 1,
+        pick: Pick = "first",
         ttl: Duration | None = "30s",
         wait: Duration | None = None,
         timeout: Duration | None = None,
@@ -148,7 +150,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
     ) -> ForLock:
         """A claim for `count` of the locks with these labels, as one grant. `names` tells which."""
         own = _queueing(priority, tolerates)
-        own |= {"any": "first", "labels": _names.pairs("labels", labels), "owner": owner}
+        own |= {"any": pick, "labels": _names.pairs("labels", labels), "owner": owner}
         own["count"] = None if count == 1 else count  # servers before 0.4 refuse the field
         spec = self._spec(Route("/locks"), own, ttl, wait, timeout, fields)
         spec.renew = renew
@@ -247,7 +249,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
     ) -> ClaimSpec:
         if taken := _OWN_FIELDS.intersection(further or ()):
             raise ValueError(f"`fields` cannot have {min(taken)}: use the options `ttl` and `wait`")
-        fields = {**own, "holder": self._holder, **(further or {})}
+        fields = {**own, "holder": self._servers.holder, **(further or {})}
         fields["ttl"] = "none" if ttl is None or _is_none(ttl) else millis(seconds("ttl", ttl))
         waits, lasts = timeout_seconds("wait", wait), timeout_seconds("timeout", timeout)
         return ClaimSpec(self._servers, route, fields, min(waits, lasts), lasts)

@@ -39,7 +39,7 @@ class Deadlock(NotAcquired):
 
 
 class Owned(TenureError):
-    """The `owner` of the claim already holds the lock."""
+    """The `owner` of the claim already holds the lock, or has a waiting booking for it."""
 
 
 class LockLost(TenureError):
@@ -71,4 +71,6 @@ def refusal(problem: ProblemBody) -> TenureError:
     field = problem.get("field")
     if code == "unknown-field" and field in ("owner", "adopt"):
         detail = f"{detail}; owners and exclusive adoption need version 0.3 on all servers"
+    if code == "unknown-field" and field in ("detached", "shorten"):
+        detail = "waiting bookings and shortening need version 0.5 on all servers"
     return TenureError(code, f"{field}: {detail}" if field else detail)

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from ._cluster.messages import WAIT_MAX, Answer, Request, new_key
+from ._cluster.messages import SHORT_WAIT_MAX, Answer, Request, new_key
 from ._cluster.retries import ask
 from ._cluster.routes import NameChanged, Route, lock_route
 from ._cluster.servers import Servers
@@ -60,17 +60,17 @@ def obtain(spec: ClaimSpec, runtime: Runtime, wait: float, ends: float) -> Steps
     """Waits for the grant. If it is interrupted, it leaves neither ticket nor grant."""
     if spec.at_least > 24 * 3600:  # the servers would grant the ttl, and refuse the release
         raise TenureError("bad-value", "at_least must be at most 24 hours")
-    fields = {**spec.fields, "holder": spec.fields["holder"] or f"{_host()}:{os.getpid()}"}
+    fields = {**spec.fields, "holder": spec.fields["holder"] or default_holder()}
     if spec.value:
         fields["value"] = spec.value
     until, misses = now() + wait, 0
     # A silent server must leave enough of the program's timeout for another.
     ask_again = max(min(_ASK_AGAIN, (ends - now()) / 3), 0.001)
     while True:
-        is_capped = until - now() > WAIT_MAX
+        is_long = until - now() > SHORT_WAIT_MAX
         request = Request("POST", spec.route, fields, key=new_key(), ends=ends)
         if wait:
-            request.waits_until = until
+            request.waits_until, request.has_long_wait = until, is_long
             request.poll = ask_again
         try:
             return (yield from _claim(spec, runtime, request))
@@ -78,8 +78,13 @@ def obtain(spec: ClaimSpec, runtime: Runtime, wait: float, ends: float) -> Steps
             # The grant ended before the client heard of it, or the longest wait is over.
             if error.code in ("over", "lost") and misses < _MISSES_MAX:
                 misses += now() >= until
-            elif not is_capped or error.code not in ("wait-timeout", "no-item") or now() >= until:
+            elif not is_long or error.code not in ("wait-timeout", "no-item") or now() >= until:
                 raise
+
+
+def default_holder() -> str:
+    """The name under which others see this process."""
+    return f"{_host()}:{os.getpid()}"
 
 
 @functools.cache

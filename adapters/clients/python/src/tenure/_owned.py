@@ -40,8 +40,14 @@ class BaseOwnedLock:
         self, spawner: Spawner, ttl: Duration | None, timeout: Duration | None
     ) -> Steps[float]:
         fields = {"owner": self._owner, "ttl": None if ttl is None else millis(seconds("ttl", ttl))}
-        request = self._tied(Request("PATCH", self._route, fields, ends=end_of(timeout)))
-        renewed: RenewedBody = (yield from ask(self._servers, request, spawner)).body
+        return self._restart(spawner, Request("PATCH", self._route, fields, ends=end_of(timeout)))
+
+    def _shorten(self, spawner: Spawner, ttl: Duration, timeout: Duration | None) -> Steps[float]:
+        fields = {"owner": self._owner, "ttl": millis(seconds("ttl", ttl)), "shorten": True}
+        return self._restart(spawner, change("PATCH", self._route, fields, end_of(timeout)))
+
+    def _restart(self, spawner: Spawner, request: Request) -> Steps[float]:
+        renewed: RenewedBody = (yield from ask(self._servers, self._tied(request), spawner)).body
         lengths = (renewed["ttl_ms"], renewed.get("revoked_ms"))
         return min(ms for ms in lengths if ms is not None) / 1000
 

@@ -17,7 +17,9 @@ from ._steps import Spawner, Steps, log_once
 from ._time import Duration, end_of, millis, seconds, timeout_seconds
 
 _POLL = 5.0
-_IN_ZONE = re.compile(r"(/v1/)?(claims|events|history|limits|locks|queues|sessions|tickets)\b")
+_IN_ZONE = re.compile(
+    r"(/v1/)?(bookings|claims|events|history|limits|locks|queues|sessions|tickets)\b"
+)
 View = TypeVar("View")
 Method = TypeVar("Method", bound=Callable[..., object])
 

@@ -44,6 +44,7 @@ class ProblemBody(TypedDict):
     field: NotRequired[str | None]
     limit: NotRequired[LimitFullBody | None]
     holders: NotRequired[list[BlockingHolderBody]]
+    kept_for: NotRequired[str | None]
     position: NotRequired[int | None]
     capacity: NotRequired[int | None]
     gate: NotRequired[int | None]
@@ -144,6 +145,8 @@ class WaiterBody(TypedDict):
     waiting_ms: int
     priority: NotRequired[int]
     tainted: NotRequired[bool]
+    user: NotRequired[str]
+    owner: NotRequired[str]
 
 
 class CardBody(TypedDict):

@@ -136,7 +136,7 @@ class Response:
 
 
 Kind = Literal[
-    "refused", "not-http", "untrusted", "rejected", "late", "old", "zone", "timeout", "other"
+    "refused", "not-http", "untrusted", "rejected", "late", "old", "repeat", "timeout", "other"
 ]
 
 

@@ -5,7 +5,7 @@ import inspect
 from collections.abc import Callable, Iterator
 from typing import Concatenate, Literal, ParamSpec, TypeVar, overload
 
-from . import _requests
+from . import _bookings, _requests
 from ._claims import BaseClaim, Block
 from ._client import BaseClient
 from ._cluster.servers import Servers
@@ -102,6 +102,11 @@ class OwnedLock(BaseOwnedLock):
         """
         runtime = current()
         return runtime.run(self._renew(runtime, ttl, timeout))
+
+    def shorten(self, ttl: Duration, *, timeout: Duration | None = None) -> float:
+        """Like `renew`, but the lease may end earlier than before."""
+        runtime = current()
+        return runtime.run(self._shorten(runtime, ttl, timeout))
 
     def release(self, *, timeout: Duration | None = None) -> None:
         """Frees the lock. It also succeeds if the grant has ended."""
@@ -231,6 +236,8 @@ class Client(BaseClient[Claim[Lock], Claim[Item], Claim[Leadership]]):
     inspect = _blocking(_requests.inspect)
     verify = _blocking(_requests.verify)
     request = _blocking(_requests.request)
+    book_when_free = _blocking(_bookings.book_when_free)
+    cancel_booking = _blocking(_bookings.cancel_booking)
 
     def find_owned(
         self, name: Name, owner: str, *, timeout: Duration | None = None

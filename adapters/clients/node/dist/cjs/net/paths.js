@@ -13,7 +13,7 @@ function withNamesInQuery(path) {
 }
 /** Whether the path is absolute, and of a route that each zone has, but names no zone. */
 function isInDefaultZone(path) {
-    return /^\/v1\/(locks|tickets|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
+    return /^\/v1\/(locks|tickets|bookings|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
 }
 /** Throws if the answer is about another lock than the path. A proxy can only have removed `/` or `.`. */
 function checkLockName(path, { lock }) {

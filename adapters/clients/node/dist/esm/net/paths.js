@@ -5,7 +5,7 @@ export function withNamesInQuery(path) {
     return names ? `${path.replace(NAME, "-")}?name=${names.join("&name=")}` : path;
 }
 export function isInDefaultZone(path) {
-    return /^\/v1\/(locks|tickets|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
+    return /^\/v1\/(locks|tickets|bookings|events|history|sessions|limits|queues|claims)([/:?]|$)/.test(path);
 }
 export function checkLockName(path, { lock }) {
     const name = decodeURIComponent(path.match(NAME)?.[0] ?? "");

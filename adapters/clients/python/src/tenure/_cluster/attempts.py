@@ -273,7 +273,10 @@ class Attempts:
         if body.get("code") == "unknown-zone" and not request.is_raw:
             servers.note_unknown_zone()
             if servers.root != sent.root:
-                raise Failed(body["detail"], "zone", is_unapplied=True)
+                raise Failed(body["detail"], "repeat", is_unapplied=True)
+        if request.has_long_wait and (body.get("field") == "wait" or body.get("code") == "invalid"):
+            request.has_long_wait = False
+            raise Failed(body["detail"], "repeat", is_unapplied=True)
         if response.status >= 400:
             raise refusal(body)
         if sent.is_old:

@@ -15,7 +15,9 @@ from .routes import Route
 
 FIRST_TIMEOUT = 2.0
 TIMEOUT_MAX = 20.0
-WAIT_MAX = 24 * 3600.0
+WAIT_MAX = 30 * 86400.0
+# The longest wait while a server is older than version 0.5.
+SHORT_WAIT_MAX = 86400.0
 # The servers remember a key for 60 s, and an attempt takes effect within 10 s.
 KEY_LIFETIME = 49.0
 WITHDRAW = Route("/claims:withdraw")
@@ -49,6 +51,8 @@ class Request:
     """The end of the program's `timeout`. It fails then at the latest."""
     waits_until: float | None = None
     """For a claim that waits: the end of its wait."""
+    has_long_wait: bool = False
+    """Its attempts ask for more than `SHORT_WAIT_MAX`, until a server refuses that."""
     poll: float = 0
     """For a long poll, or a claim that waits: how long the server may stay silent."""
     overlaps: bool = False
@@ -79,7 +83,9 @@ class Request:
         fields = {name: value for name, value in self.fields.items() if value is not None}
         if self.waits_until is not None:
             # With 0 the claim would be a try, whose error has another code.
-            fields["wait"] = millis(min(max(self.waits_until - now(), 0.001), WAIT_MAX))
+            left = max(self.waits_until - now(), 0.001)
+            wait = left if self.has_long_wait else min(left, SHORT_WAIT_MAX)
+            fields["wait"] = millis(wait) if wait < WAIT_MAX else "forever"
             if not is_for_old_server:
                 fields["ask_again"] = millis(min(self.poll, poll_max))
         return json.dumps(fields).encode() if fields and self.method != "GET" else None

@@ -83,7 +83,8 @@ class _Rounds:
                 continue
             except Failed as failure:
                 failure.forget_frames()
-                if failure.kind == "zone" or (failure.kind == "late" and attempts.index() != index):
+                is_outdated = failure.kind == "late" and attempts.index() != index
+                if failure.kind == "repeat" or is_outdated:
                     continue
                 waits_at = None
                 self._on_failure(server, failure)

@@ -26,6 +26,8 @@ class Servers:
         self, settings: Settings, patience: float, traceparent: Callable[[], str | None] | None
     ) -> None:
         self.settings, self.patience, self.traceparent = settings, patience, traceparent
+        # The name that the program has given its client.
+        self.holder: str | None = None
         self.hosts = [Host(each, settings.is_meant_for_key(each)) for each in settings.addresses]
         self.urls = tuple(address.url for address in settings.addresses)
         self.root = f"/v1/zones/{segment(settings.zone)}" if settings.zone else "/v1"

@@ -24,9 +24,6 @@ import tenure.internal.cluster.Target;
 
 /** Asks until the client has a lease. After a failure, neither a ticket nor a grant stays behind. */
 final class Claim {
-    /** The longest minimum time or wait that a server accepts. */
-    static final long MAX_DURATION = 86_400 * SECOND;
-
     /** How long a failed call waits for its withdrawal. */
     private static final long WITHDRAWAL_WAIT = 100 * MILLISECOND;
     /** How long after the timeout a server may say that the lock is held. */
@@ -104,7 +101,6 @@ final class Claim {
     }
 
     Lease forPool(int count) throws InterruptedException {
-        body.putIfAbsent("any", "first");
         if (count != 1) { // servers before version 0.4 refuse the field
             body.put("count", count);
         }
@@ -121,6 +117,22 @@ final class Claim {
         }
         needsItem = true;
         return acquire(Routes.queue(queue, ":take"), "an item of " + queue);
+    }
+
+    /** The timeout bounds only the call, since the booking waits without this client. */
+    Booking book(Target target) throws InterruptedException {
+        if (terms.atLeast() > 0 || !options.modes().isEmpty()) {
+            throw new IllegalArgumentException("a booking takes neither atLeast nor modeOf: leave them out");
+        }
+        long maxWait = options.get(LockOptions.Timing.WAIT, FOREVER);
+        if (maxWait != FOREVER) {
+            body.put("wait", Time.format(maxWait));
+        }
+        body.put("detached", true);
+        Request request = new Request(Request.Kind.CHANGE, "POST", target).withBody(body);
+        Json answer = services.transport().send(bounded(request)).body();
+        return new Booking(
+            answer.text("lock"), answer.number("fence"), answer.text("ticket"), answer.number("position"));
     }
 
     /** Gives each of several locks its own mode or permits. Without a capacity, the permits are for limits. */
@@ -143,11 +155,10 @@ final class Claim {
         String withdrawal = "the withdrawal of a claim for " + subject;
         boolean isWithdrawn = false;
         while (true) {
-            long waitsUntil = Math.min(waitEnds, Time.now() + MAX_DURATION);
             Request request = new Request(Request.Kind.CLAIM, "POST", target).withBody(body);
             // A claim that the shutdown hook has withdrawn stays out of the queue until the claims resume.
             boolean polls = isWithdrawn && isInGrace();
-            request.withGrace(this::isInGrace).withWaitUntil(wait > 0 && !polls ? waitsUntil : 0);
+            request.withGrace(this::isInGrace).withWaitUntil(wait > 0 && !polls ? waitEnds : 0);
             try {
                 return acquireOnce(bounded(request), withdrawal);
             } catch (TenureException failure) {
@@ -157,7 +168,8 @@ final class Claim {
                     pauseInGrace();
                     continue;
                 }
-                boolean waitsLonger = waitsUntil < waitEnds && failure.hasCode("wait-timeout", "no-item");
+                boolean waitsLonger =
+                    request.hasLongWait() && Time.now() < waitEnds && failure.hasCode("wait-timeout", "no-item");
                 // The grant has ended before the client could use it.
                 boolean isMissed =
                     failure.hasCode("over", "lost") && Time.now() < waitEnds + services.transport().patience();

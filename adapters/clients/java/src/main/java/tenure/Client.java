@@ -1,5 +1,6 @@
 package tenure;
 
+import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -86,12 +87,12 @@ public final class Client implements AutoCloseable {
 
     /** Waits for one of up to 64 locks: the first free one in the order of their names. */
     public HeldLock lockAny(Collection<String> names, LockOptions options) throws InterruptedException {
-        return lockAll(names, options.field("any", options.fields().getOrDefault("any", "first")));
+        return lockAll(names, options.forAny());
     }
 
     /** Waits for so many locks whose labels match a condition, such as {@code kind="android"}, as one grant. */
     public HeldLock lockFromPool(String labels, int count, LockOptions options) throws InterruptedException {
-        return new HeldLock(claim(options.field("labels", labels)).forPool(count));
+        return new HeldLock(claim(options.forAny().field("labels", labels)).forPool(count));
     }
 
     /** Returns an exclusive lock as a {@link java.util.concurrent.locks.Lock}. It sends no request. */
@@ -113,6 +114,31 @@ public final class Client implements AutoCloseable {
     public boolean verifyUnlessRevoked(String name, long fence) throws InterruptedException {
         var verdict = services.verify(name, Map.of("fence", fence));
         return verdict.isTrue("held") && !verdict.has("revoked_ms");
+    }
+
+    /**
+     * Books a lock, and returns at once. If the lock is held, the booking waits without this program, for
+     * {@link LockOptions#maxWait} or 30 days. Nothing renews it. After an outage or an interrupt it may exist.
+     */
+    public Booking bookWhenFree(String name, String owner, Duration ttl, LockOptions options)
+            throws InterruptedException {
+        return claim(options.owner(owner).ttl(ttl)).book(Routes.lock(name, ""));
+    }
+
+    /** Like {@link #bookWhenFree}, for one of the locks whose labels match a condition. */
+    public Booking bookFromPool(String labels, String owner, Duration ttl, LockOptions options)
+            throws InterruptedException {
+        return claim(options.owner(owner).ttl(ttl).forAny().field("labels", labels)).book(Routes.LOCKS);
+    }
+
+    /** Ends a booking of {@link #bookWhenFree}, even if it has begun. Returns whether there was one. */
+    public boolean cancelBooking(String name, String owner) throws InterruptedException {
+        return cancel(Map.of("owner", owner, "lock", Routes.lockName(name)));
+    }
+
+    /** Like {@link #cancelBooking}, for a booking of {@link #bookFromPool} with the same labels. */
+    public boolean cancelPoolBooking(String labels, String owner) throws InterruptedException {
+        return cancel(Map.of("owner", owner, "labels", labels));
     }
 
     /** Finds the grant by which an {@link LockOptions#owner owner} of this client's user holds a lock. */
@@ -246,6 +272,11 @@ public final class Client implements AutoCloseable {
 
     static String formatCount(int count) {
         return count == UNLIMITED ? "none" : Integer.toString(count);
+    }
+
+    private boolean cancel(Map<String, String> booking) throws InterruptedException {
+        Json ended = change("DELETE", Routes.BOOKINGS, booking);
+        return ended.isTrue("cancelled") || ended.isTrue("released");
     }
 
     private Json change(String method, Target target, Map<String, ?> body) throws InterruptedException {

@@ -18,6 +18,7 @@ import tenure.internal.base.Time;
 public final class LockOptions {
     private static final long MIN_TTL = 500 * MILLISECOND;
     private static final long MAX_TTL = Duration.ofDays(30).toNanos();
+    private static final long MAX_AT_LEAST = Duration.ofDays(1).toNanos();
     private static final Set<String> OWN_FIELDS = Set.of("ttl", "ttl_ms", "wait", "wait_ms", "async", "all");
 
     private final Map<String, Object> fields;
@@ -75,7 +76,7 @@ public final class LockOptions {
 
     /** Keeps others out until this long after the grant, however early the release is. It raises the ttl to that. */
     public LockOptions atLeast(Duration minimum) {
-        if (minimum.isNegative() || Time.nanos(minimum) > Claim.MAX_DURATION) {
+        if (minimum.isNegative() || Time.nanos(minimum) > MAX_AT_LEAST) {
             throw new IllegalArgumentException("the minimum time " + minimum + " is not between 0 and 24 hours");
         }
         return with(Timing.AT_LEAST, Time.nanos(minimum));
@@ -129,6 +130,11 @@ public final class LockOptions {
         return field("owner", owner);
     }
 
+    /** Sets how {@link Client#lockAny} or a pool chooses: "first", which is the default, "random" or "round-robin". */
+    public LockOptions pick(String strategy) {
+        return field("pick", strategy);
+    }
+
     /** Takes only items whose channel matches a condition, such as {@code kind="web"}. */
     public LockOptions selector(String condition) {
         return field("selector", condition);
@@ -150,6 +156,14 @@ public final class LockOptions {
 
     LockOptions withDefault(Timing timing, long duration) {
         return with(timing, get(timing, duration));
+    }
+
+    /** Only here does the strategy become the field "any", with which lockAll would take a single lock. */
+    LockOptions forAny() {
+        Map<String, Object> changed = new HashMap<>(fields);
+        changed.put("any", fields.getOrDefault("pick", fields.getOrDefault("any", "first")));
+        changed.remove("pick");
+        return new LockOptions(Map.copyOf(changed), modes, timings, renews);
     }
 
     Map<String, Object> fields() {

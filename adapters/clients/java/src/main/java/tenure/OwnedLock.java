@@ -37,12 +37,18 @@ public final class OwnedLock {
      * @throws LockLostException if the grant has ended
      */
     public Duration renew() throws InterruptedException {
-        return renewWith(Map.of("owner", owner));
+        return renewWith(Request.Kind.READ, Map.of("owner", owner));
     }
 
     /** Like {@link #renew()}, with a new ttl. A shorter one does not end the lease earlier. */
     public Duration renew(Duration ttl) throws InterruptedException {
-        return renewWith(Map.of("owner", owner, "ttl", Time.format(Time.nanos(ttl))));
+        return renewWith(Request.Kind.READ, Map.of("owner", owner, "ttl", Time.format(Time.nanos(ttl))));
+    }
+
+    /** Like {@link #renew(Duration)}, but the lease may end earlier than before. */
+    public Duration shorten(Duration ttl) throws InterruptedException {
+        Map<String, ?> body = Map.of("owner", owner, "ttl", Time.format(Time.nanos(ttl)), "shorten", true);
+        return renewWith(Request.Kind.CHANGE, body);
     }
 
     /** Frees the lock, also in an interrupted thread. It succeeds if the grant has ended. */
@@ -51,8 +57,8 @@ public final class OwnedLock {
         services.transport().sendUninterruptibly(release);
     }
 
-    private Duration renewWith(Map<String, String> body) throws InterruptedException {
-        Answer answer = services.sendAsHolder(name, request(Request.Kind.READ, "PATCH").withBody(body));
+    private Duration renewWith(Request.Kind kind, Map<String, ?> body) throws InterruptedException {
+        Answer answer = services.sendAsHolder(name, request(kind, "PATCH").withBody(body));
         return Duration.ofNanos(Lease.lengthAfter(answer.body()));
     }
 

@@ -10,6 +10,7 @@ import tenure.internal.cluster.Target;
 /** The paths of the HTTP API, below a zone. */
 final class Routes {
     static final Target LOCKS = Target.withoutName("/locks");
+    static final Target BOOKINGS = Target.withoutName("/bookings");
     static final Target WITHDRAWAL = Target.withoutName("/claims:withdraw");
 
     /** Far above the servers' limit, whose refusal states it. A longer one would only break the connection. */

@@ -139,7 +139,7 @@ final class Attempt {
     }
 
     private Outcome.Kind classify(int status, Json body) {
-        if (status == 202 && !request.isRaw()) {
+        if (status == 202 && !request.acceptsTicket()) {
             return request.isWaitingClaim() && !isOlderForm ? Outcome.Kind.WAITING : Outcome.Kind.OTHER_FAILURE;
         }
         if (status / 100 == 2) {
@@ -147,6 +147,9 @@ final class Attempt {
         }
         String code = body.text("code");
         if (code.equals("unauthenticated") && !key.equals(transport.context().settings().apiKey())) {
+            return Outcome.Kind.REPEAT;
+        }
+        if ((body.text("field").equals("wait") || code.equals("invalid")) && request.fallBackToShortWait()) {
             return Outcome.Kind.REPEAT;
         }
         return switch (code) {
@@ -181,6 +184,9 @@ final class Attempt {
         }
         if (body.text("code").equals("unknown-field") && List.of("owner", "adopt").contains(body.text("field"))) {
             return "owners and adoption need version 0.3 on all servers";
+        }
+        if (body.text("code").equals("unknown-field") && List.of("detached", "shorten").contains(body.text("field"))) {
+            return "waiting bookings and shortening need version 0.5 on all servers";
         }
         List<String> holders = body.objects("holders").stream().map(holder -> holder.text("holder")).toList();
         return (body.has("field") ? body.text("field") + ": " : "") + body.text("detail")

@@ -21,7 +21,7 @@ record Outcome(Kind kind, String description, Answer answer) {
         SUCCESS,
         /** Any server would refuse in the same way. */
         REFUSED,
-        /** The same server gets another attempt: with a new index, API key or zone. */
+        /** The same server gets another attempt: with a new index, API key, zone or wait. */
         REPEAT,
         /** The same server gets another attempt, in the form for older servers. */
         OLDER_SERVER,

@@ -19,6 +19,9 @@ public final class Request {
     static final long ASK_AGAIN = 2 * SECOND;
     /** The same while it has a turn that others may need. */
     private static final long BUSY_ASK_AGAIN = 50 * MILLISECOND;
+    private static final long MAX_WAIT = 30 * 86_400 * SECOND;
+    /** The longest wait while a server is older than version 0.5. */
+    private static final long MAX_SHORT_WAIT = 86_400 * SECOND;
 
     /** The rules by which a request is repeated. */
     public enum Kind {
@@ -43,6 +46,7 @@ public final class Request {
     private Map<String, ?> body = Map.of();
     private IdempotencyKey key;
     private long waitsUntil;
+    private long maxWait = MAX_WAIT;
     private long deadline = FOREVER;
     private long patience;
     private long firstTimeout = Timeouts.FIRST;
@@ -137,6 +141,11 @@ public final class Request {
         return mayHaveEffect;
     }
 
+    /** Whether a server may end the claim's wait early. */
+    public boolean hasLongWait() {
+        return waitsUntil - created > MAX_SHORT_WAIT;
+    }
+
     @Override
     public String toString() {
         return method + " " + target.path();
@@ -168,6 +177,18 @@ public final class Request {
 
     boolean isWaitingClaim() {
         return kind == Kind.CLAIM && waitsUntil != 0;
+    }
+
+    /** Returns whether that changes the next attempt. */
+    boolean fallBackToShortWait() {
+        boolean changes = hasLongWait() && maxWait > MAX_SHORT_WAIT;
+        maxWait = MAX_SHORT_WAIT;
+        return changes;
+    }
+
+    /** Whether 202 is an answer. */
+    boolean acceptsTicket() {
+        return isRaw || kind == Kind.CHANGE && body.containsKey("detached");
     }
 
     boolean isRaw() {
@@ -235,7 +256,8 @@ public final class Request {
         }
         Map<String, Object> fields = new LinkedHashMap<>(body);
         if (isWaitingClaim()) { // without any wait, the refusal would be "held"
-            fields.put("wait", Time.format(Math.max(waitsUntil - Time.now(), MILLISECOND)));
+            long wait = Math.min(Math.max(waitsUntil - Time.now(), MILLISECOND), maxWait);
+            fields.put("wait", wait < MAX_WAIT ? Time.format(wait) : "forever");
             if (!isOlderForm) {
                 fields.put("ask_again", Time.format(holdTime(false)));
             }

@@ -11,7 +11,7 @@ import java.util.regex.Pattern;
 public final class Zone {
     private static final String DEFAULT_ROOT = "/v1";
     private static final Pattern ROUTE =
-        Pattern.compile("(?:/v1/)?(locks|tickets|claims|events|history|sessions|limits|queues)\\b");
+        Pattern.compile("(?:/v1/)?(locks|tickets|bookings|claims|events|history|sessions|limits|queues)\\b");
 
     private final Context context;
     private volatile String root;
