@@ -1,5 +1,6 @@
 """Shared devices: waiting bookings, waits of days, and the choice from a pool."""
 
+import asyncio
 import os
 
 from api import Json, until
@@ -70,15 +71,15 @@ async def a_job_and_a_booking_get_devices_that_join_their_pool(s: Scene) -> None
     await add_device(s, "/b", "os=14, loaner=yes")
     only = await add_device(s, "/c", "os=13")
     assert (await client.send("book", labels=labels, owner="ann", ttl_ms=DAY)).ok["lock"] == only
+    assert (await client.send("book", labels=labels, owner="bob", ttl_ms=DAY)).ok["position"] == 1
     job = client.pool(labels, 1, wait_ms=LONG)
-    await tickets(s, 1)
-    assert (await client.send("book", labels=labels, owner="bob", ttl_ms=DAY)).ok["position"] == 2
+    await tickets(s, 2)
     added = await add_device(s, "", "os=14")
+    await s.sees(lambda view: [it.get("owner") for it in view["holders"]] == ["bob"])
+    assert (await client.send("cancel_booking", labels=labels, owner="bob")).ok["ended"]
     assert (await job).ok["names"] == [added]
     await job.then("renew")
     await job.then("release")
-    await s.sees(lambda view: [it.get("owner") for it in view["holders"]] == ["bob"])
-    assert (await client.send("cancel_booking", labels=labels, owner="bob")).ok["ended"]
     safe(not await s.holders(), "it reports a release that did not happen")
 
 
@@ -122,7 +123,7 @@ async def wait_for_days(s: Scene) -> list[Json]:
     for count, days in enumerate((29, 365), 1):
         claims.append(client.lock(s.name, wait_ms=days * DAY))
         rows = await tickets(s, count)
-    for claim in claims:
+    for claim in asyncio.as_completed(claims):  # one that answers its offer late is overtaken
         await (await claim).then("release")
     return rows
 
