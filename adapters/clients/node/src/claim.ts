@@ -73,8 +73,7 @@ async function claimWithKey(
     let isLong = rest() > SHORT_WAIT_MS_MAX;
     const body = () => {
         sent = Math.min(sent, now()); // the time before its first turn does not count against the lease
-        const left = isLong ? rest() : Math.min(rest(), SHORT_WAIT_MS_MAX);
-        const wait = left < WAIT_MS_MAX ? span(left) : "forever";
+        const wait = span(Math.min(rest(), isLong ? WAIT_MS_MAX : SHORT_WAIT_MS_MAX));
         return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait };
     };
     const send = () => transport.send<GrantBody>({ method: "POST", path, body, key, wait: rest(), signal, deadline });

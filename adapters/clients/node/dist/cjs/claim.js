@@ -59,8 +59,7 @@ async function claimWithKey(transport, claim, key, until) {
     let isLong = rest() > SHORT_WAIT_MS_MAX;
     const body = () => {
         sent = Math.min(sent, (0, time_js_1.now)()); // the time before its first turn does not count against the lease
-        const left = isLong ? rest() : Math.min(rest(), SHORT_WAIT_MS_MAX);
-        const wait = left < WAIT_MS_MAX ? (0, time_js_1.span)(left) : "forever";
+        const wait = (0, time_js_1.span)(Math.min(rest(), isLong ? WAIT_MS_MAX : SHORT_WAIT_MS_MAX));
         return { ...claim.fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait };
     };
     const send = () => transport.send({ method: "POST", path, body, key, wait: rest(), signal, deadline });

@@ -44,8 +44,7 @@ async function claimWithKey(transport, claim, key, until) {
     let isLong = rest() > SHORT_WAIT_MS_MAX;
     const body = () => {
         sent = Math.min(sent, now());
-        const left = isLong ? rest() : Math.min(rest(), SHORT_WAIT_MS_MAX);
-        const wait = left < WAIT_MS_MAX ? span(left) : "forever";
+        const wait = span(Math.min(rest(), isLong ? WAIT_MS_MAX : SHORT_WAIT_MS_MAX));
         return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait };
     };
     const send = () => transport.send({ method: "POST", path, body, key, wait: rest(), signal, deadline });
