@@ -93,11 +93,14 @@ test("Ann books on a phone and extends on the command line, and Bob is refused a
   await complete(bob, { System: "staging/1", Reason: "demo" }, ["Book"], /Ask ann, who has it until .*\d\d:\d\d for “load test”/);
   await show(bob, "lock/staging%2F1");
   await bob.getByRole("table", { name: "Holders" }).getByRole("row", { name: "load test ann" }).waitFor();
-  assert.deepEqual(await actions(bob), []);
+  assert.deepEqual(await actions(bob), ["Book when free …"]);
 
   await press(bookings, "Extend …");
   await complete(ann, {}, ["1 h", "Extend"], "staging/1 is yours until");
   assert.equal(await hoursLeft("staging/1"), 61);
+  await press(bookings, "Shorten …");
+  await complete(ann, {}, ["1 h", "Shorten"], "staging/1 is yours until");
+  assert.equal(await hoursLeft("staging/1"), 1);
   await press(bookings, "Release …");
   await complete(ann, {}, ["Release"], "Released staging/1.");
   await bookings.waitFor({ state: "detached" });
@@ -125,6 +128,22 @@ test("a booking of two systems is extended and released at the second", async ()
     await complete(bob, {}, [action], result);
   }
   assert.equal((await read("locks/staging/3")).state, "free");
+});
+
+test("a refused booking can wait instead, and is cancelled", async () => {
+  tenure(bob, "acquire", "staging/6", "--ttl", "1h", "--owner", "bob");
+  await show(ann, "");
+  await press(ann, "Book …");
+  await ann.getByLabel("System", { exact: true }).fill("staging/6");
+  await ann.getByLabel("Reason").fill("試".repeat(50));
+  assert.equal(await ann.getByLabel("Reason").evaluate((input) => input.validationMessage), "Shorten this text by 8 characters.");
+  await ann.getByLabel("Reason").fill("試".repeat(42));
+  await press(ann, "Book");
+  await ann.getByLabel("Wait until it is free").check();
+  await complete(ann, {}, ["Book when free"], "You have position 1");
+  await press(ann, "Cancel …");
+  await complete(ann, {}, ["Cancel the booking"], "You have left the queue.");
+  assert.equal((await read("locks/staging/6")).waiting, 0);
 });
 
 test("a user without `force` can cancel only an own wait", async () => {

@@ -136,10 +136,10 @@ test("a phone has four tabs and a menu, and two lines for a lock", async () => {
     return tops.filter((top, index) => !tops.slice(0, index).some((other) => Math.abs(top - other) < 10)).length;
   });
   assert.equal(lines, 2);
-  assert.deepEqual(await tabs().getByRole("link").allTextContents(), ["Overview", "Locks", "History", "Waits"]);
+  assert.deepEqual(await tabs().getByRole("link").allTextContents(), ["Overview", "Pools", "Locks", "History"]);
   await tabs().getByRole("button", { name: "More" }).click();
-  await tabs().getByRole("link", { name: "Pools" }).click();
-  await table("Devices").waitFor();
+  await tabs().getByRole("link", { name: "Waits" }).click();
+  await table("Longest waits").waitFor();
   assert.equal(await tabs().getByRole("link").count(), 4, "the menu is closed");
 });
 
@@ -166,7 +166,7 @@ test("Waits shows standbys apart", async () => {
 
 test("the overview shows a blocked deployment beside five elections, failed items, and items without a worker", async () => {
   await show("overview");
-  await row("Long waits", /^deploy\/storefront\/production …\/storefront\/-\/jobs\/882514 .* 3$/).waitFor();
+  await row("Long waits", /^deploy\/storefront\/production gitlab\.example\.com\/ ?…\/storefront\/-\/jobs\/882514 .* 3$/).waitFor();
   assert.deepEqual((await titles("Long waits")).filter((title) => LEADER_LOCKS.includes(title)), []);
   assert.deepEqual(await titles("Elections"), LEADER_LOCKS);
   await row("Failed items", `mails ${MAIL_FAILURES[0]}`).waitFor();
@@ -181,7 +181,7 @@ const freeze = (hasText) => page.getByRole("list", { name: "Freezes" }).getByRol
 for (const [incident, findCause, link, tableName, victims] of [
   ["forgotten booking", () => row("Long waits", "staging/1 bob · load test"), "staging/1", "Queue", VICTIMS.booking],
   ["forgotten freeze", () => freeze('deploy/mobile/* freeze="store review" set by rita, today 13:45'), "Who was refused", "Refused claims", VICTIMS.freeze],
-  ["broken pool", () => row("Long waits", 'pool kind=android 7 of 8 tainted: broken="usb hub" the rest serves …/shop/mobile/-/jobs/882390'), "kind=android", "Waiting jobs", VICTIMS.pool],
+  ["broken pool", () => row("Long waits", /^pool kind=android 7 of 8 tainted: broken="usb hub" the rest serves gitlab\.example\.com\/ ?shop\/mobile\/-\/jobs\/882390/), "kind=android", "Waiting jobs", VICTIMS.pool],
   ["throttled tenant", () => row("Full limits", "api-calls · acme 2 of 2 per 1h"), "api-calls", "Refused claims", VICTIMS.rate],
   ["poisoned item", () => row("Stuck items", /^invoices item \d+ ?, 2 attempts: KeyError: vat_id .* 4$/), "invoices", "Items", VICTIMS.item],
 ]) {

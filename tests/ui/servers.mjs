@@ -50,13 +50,17 @@ export class Server {
     process.kill(this.pids[member] ?? this.started.at(-1).pid, "SIGKILL");
   }
 
-  async remove() {
+  async stop() {
     const alive = this.started.filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
     await Promise.all(alive.map((process) => {
       const ended = once(process, "exit");
       process.kill("SIGTERM");
       return ended;
     }));
+  }
+
+  async remove() {
+    await this.stop();
     rmSync(this.data, { recursive: true, force: true });
   }
 

@@ -27,7 +27,7 @@ import { Waits } from "./waits.js";
 import { Limits, Queues, useHasAny } from "./work.js";
 
 const VIEWS = { overview: Overview, locks: Locks, pools: Pools, history: History, waits: Waits, limits: Limits, queues: Queues, sessions: Sessions, events: Events, cluster: Cluster };
-const TITLES = { overview: "Overview", locks: "Locks", history: "History", waits: "Waits", pools: "Pools", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
+const TITLES = { overview: "Overview", pools: "Pools", locks: "Locks", history: "History", waits: "Waits", limits: "Limits", queues: "Queues", sessions: "Sessions", events: "Events", cluster: "Cluster" };
 /// The pages of one lock, limit or queue, by the view that lists them.
 const DETAILS = { locks: Lock, limits: Limit, queues: Queue };
 
@@ -98,7 +98,7 @@ function Frame() {
     ${goneSince && html`<${Gone} since=${goneSince} servers=${servers.body?.servers ?? []} groups=${groups} />`}
     ${outage && !goneSince && html`<${Outage} ...${outage} />`}
     <main id="main" tabindex="-1" class=${goneSince || (outage && view !== "cluster") ? "old" : ""}>
-      <${View} key=${name} name=${name} params=${params} servers=${servers} groups=${groups} me=${me} />
+      <${View} key=${name} name=${name} params=${params} servers=${servers} groups=${groups} me=${me} hasPools=${hasAny.pools} />
     </main>`;
 }
 

@@ -26,7 +26,7 @@ function urlOf(path) {
 export class Problem extends Error {
   constructor(status, body) {
     super(body.detail ?? `The server answered ${status}.`);
-    Object.assign(this, { status, code: body.code, holders: body.holders ?? [], outcome: body.outcome });
+    Object.assign(this, { status, code: body.code, holders: body.holders ?? [], kept_for: body.kept_for, outcome: body.outcome });
   }
 }
 

@@ -1,25 +1,30 @@
 // One lock: its holders, its queue, its data and its history.
 
 import { addressOf } from "./ask.js";
-import { ActionButton } from "./common/dialog.js";
+import { useTickets } from "./common/claims.js";
 import { useDialog } from "./common/hooks.js";
 import { html } from "./common/html.js";
 import { limitRoute, lockTitle, pathOf, queueRoute, reservedText, viewRoute } from "./common/names.js";
 import { about, count, sharing, time } from "./format.js";
+import { useHistory } from "./history/requests.js";
 import { HistorySection } from "./history/views.js";
 import { now, useAsk, useLive } from "./live.js";
-import { ClientName, Name, Table, Trouble } from "./parts.js";
-import { HolderActions, useCancelButtons } from "./views/locks/actions.js";
+import { Client, ClientName, Name, Table, Trouble } from "./parts.js";
+import { CancelButton, HolderActions } from "./views/locks/actions.js";
 import { describeEnd, LockState, timeLeft } from "./views/locks/describe.js";
 import { FolderTrail } from "./views/locks/folders.js";
-import { BookDialog, mayBook } from "./views/sharing/booking.js";
+import { describeDelay, statusOf } from "./views/pools/status.js";
+import { BookButton } from "./views/sharing/booking.js";
 import { RepairButton, taintsOf, TaintText, useTaintOrigins } from "./views/sharing/taints.js";
+import { describeStart } from "./views/sharing/waiting-booking.js";
 
 export function Lock({ name: lock, params }) {
   useLive();
   const told = useAsk(addressOf(lock));
   const [dialog, openDialog] = useDialog();
   const { body } = told;
+  const claims = useTickets(pathOf(lock));
+  const tickets = claims.body?.tickets ?? [];
   const grown = now() - told.at;
   const limit = reservedText(body?.lock ?? lock, "_limit");
   return html`
@@ -29,13 +34,13 @@ export function Lock({ name: lock, params }) {
       <${Trouble} told=${told} />
       ${body && html`
         <div class="page-head">
-          <p class="verdict"><${LockState} lock=${body} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
+          <p class="verdict"><${LockState} lock=${statusOf(body, tickets) === "free" ? { state: "free" } : body} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
           <${RepairButton} lock=${body} openDialog=${openDialog} />
-          ${mayBook(body) && html`<${ActionButton} label="Book" kind="primary" dialog=${BookDialog} lock=${body.lock} openDialog=${openDialog} />`}
+          <${BookButton} devices=${[body]} tickets=${tickets} kind="primary" openDialog=${openDialog} />
         </div>
         <${Taints} lock=${body} />
         <${Holders} lock=${body.lock} holders=${body.holders} lost=${body.lost ?? []} answeredAt=${told.at} grown=${grown} openDialog=${openDialog} />
-        ${body.waiting > 0 && html`<${Line} body=${body} grown=${grown} openDialog=${openDialog} />`}
+        ${body.waiting > 0 && html`<${Line} body=${body} claims=${claims} grown=${grown} openDialog=${openDialog} />`}
         <${Written} body=${body} />`}
     </div>
     ${limit ? html`<${CounterHistory} limit=${limit} />` : html`<${HistorySection} scope=${{ lock }} params=${params} hasTimeline />`}
@@ -76,7 +81,7 @@ function Holders({ lock, holders, lost, answeredAt, grown, openDialog }) {
     holders.some(({ user, owner }) => owner && owner !== user) && ["Owner", ({ owner }) => owner],
     ["Mode", sharing],
     ["Fence", ({ fence }) => html`<code>${fence}</code>`, "num"],
-    ["Since", ({ held_ms: held }) => time(answeredAt - held), "num"],
+    ["Since", (holder) => html`<${Since} lock=${lock} holder=${holder} answeredAt=${answeredAt} isOnly=${holders.length === 1} />`, "num"],
     ["Held for", ({ held_ms: held }) => about(held + grown), "num"],
     holders.some(({ owner }) => owner) ? ["Until", (holder) => describeEnd(holder, grown)] : ["Ends in", (holder) => timeLeft(holder, grown), "num"],
     holders.some(({ session }) => session) && ["Session", ({ session }) => session && html`<code title=${session}>…${session.slice(-8)}</code>`],
@@ -92,17 +97,25 @@ function Holders({ lock, holders, lost, answeredAt, grown, openDialog }) {
   </section>`;
 }
 
-function Line({ body, grown, openDialog }) {
-  const cancelButton = useCancelButtons(openDialog, pathOf(body.lock));
+/// The age of a grant leaves out outages, so the start of a booking comes from the history if that has it.
+function Since({ lock, holder, answeredAt, isOnly }) {
+  const { body } = useHistory("/v1/history", { lock }, isOnly && holder.owner ? { fence: holder.fence, from: "30d", limit: 1 } : undefined, { isLive: false });
+  const grant = body?.events.find(({ event }) => event === "granted");
+  return time(grant ? Date.parse(grant.time) : answeredAt - holder.held_ms);
+}
+
+function Line({ body, claims, grown, openDialog }) {
+  const tickets = claims.body?.tickets;
+  const waiters = body.waiters.map((waiter, before) => ({ ...tickets?.find(({ ticket }) => ticket === waiter.ticket), ...waiter, place: before + 1 }));
   const columns = [
     ["Position", ({ place }) => place, "fit"],
-    ["Client", ({ holder, tainted }) => html`<${ClientName} name=${holder} text=${holder} />${tainted && html` <span class="warning">held back by a taint</span>`}`, "main"],
+    ["Client", (waiter) => html`<${Client} ...${waiter} text=${waiter.holder} />${describeDelay(waiter) && html` <span class="warning">${describeDelay(waiter)}</span>`}`, "main"],
+    waiters.some(({ detached }) => detached) && ["Earliest start", (waiter) => describeStart(waiter, claims.elapsedMs)],
     ["Mode", sharing],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num"],
     body.waiters.some(({ priority }) => priority) && ["Priority", ({ priority }) => priority, "num"],
-    ["", (waiter) => cancelButton(body.lock, waiter), "act"],
+    ["", (waiter) => html`<${CancelButton} lock=${body.lock} waiter=${waiter} tickets=${tickets} openDialog=${openDialog} />`, "act"],
   ];
-  const waiters = body.waiters.map((waiter, before) => ({ ...waiter, place: before + 1 }));
   const hidden = body.waiting - waiters.length;
   return html`<section>
     <h2>Queue</h2>

@@ -1,11 +1,12 @@
 // Components that several views use. All text goes through `html`, which never reads it as markup.
 
 import { html } from "./common/html.js";
-import { isBooking, lockTitle, SHORT_NAME, shortenPath, splitWords, viewRoute } from "./common/names.js";
+import { isBooking, lockTitle, SHORT_NAME, shortenName, shortenPath, splitWords, viewRoute } from "./common/names.js";
 import { useEffect, useRef, useState } from "./vendor/preact.js";
 
 /// How long after the last key a search starts.
 const TYPING_MS = 250;
+const LINK_PATH_MAX = 28;
 
 export const lockRoute = (lock) => viewRoute(`lock/${encodeURIComponent(lock)}`);
 
@@ -13,15 +14,19 @@ export const lockRoute = (lock) => viewRoute(`lock/${encodeURIComponent(lock)}`)
 export const Name = ({ name }) => (name.length > SHORT_NAME ? splitWords(name).map((word) => html`${word}<wbr />`) : html`<span class="short-name">${name}</span>`);
 
 /// The name of a client, as a link if it is a web address. `text` is what is shown of it.
-export function ClientName({ name, text = shortenPath(name) }) {
-  const content = text === name ? html`<${Name} name=${name} />` : html`<span class="whole" title=${name}>${text}</span>`;
-  const isAddress = /^https?:\/\/\S+$/i.test(name) && URL.canParse(name);
-  return isAddress ? html`<a class="external" href=${name} target="_blank" rel="noreferrer">${content}</a>` : content;
+export function ClientName({ name, text }) {
+  const url = /^https?:\/\/\S+$/i.test(name) && URL.canParse(name) && new URL(name);
+  const shown = text ?? shortenPath(name);
+  const content = shown === name ? html`<${Name} name=${name} />` : html`<span class="whole" title=${name}>${shown}</span>`;
+  if (!url) return content;
+  // A shortened link still says where it leads.
+  const withHost = !text && shown !== name && html`${url.host}/<wbr /><span class="whole">${shortenName(url.pathname.slice(1) + url.search, (path) => path.length <= LINK_PATH_MAX) || "…"}</span>`;
+  return html`<a class="external" href=${name} title=${name} target="_blank" rel="noreferrer">${withHost || content}</a>`;
 }
 
 /// A person with the reason of a booking, `ann · load test`, or a job: `nightly (user ci, owner run-7)`.
-export function Client({ holder, user, owner }) {
-  const name = html`<${ClientName} name=${holder} />`;
+export function Client({ holder, user, owner, text }) {
+  const name = html`<${ClientName} name=${holder} text=${text} />`;
   if (isBooking({ user, owner })) return html`<strong class="person">${owner}</strong>${holder !== owner && html` · ${name}`}`;
   const accounts = [user && user !== holder && `user ${user}`, owner && `owner ${owner}`].filter(Boolean);
   return html`${name}${accounts.length > 0 && html` <span class="soft accounts">(${accounts.join(", ")})</span>`}`;

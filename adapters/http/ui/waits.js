@@ -7,7 +7,7 @@ import { clientTitle, describeValues, limitRoute, lockTitle, poolRoute, reserved
 import { LimitLink, WaitTarget } from "./common/widgets.js";
 import { about, count } from "./format.js";
 import { blockedCount, connectedGroups, isClient, layOut, partiesOf } from "./graph.js";
-import { Client, ClientName, Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
+import { Client, Empty, LockLink, lockRoute, Table, Trouble } from "./parts.js";
 import { Elections, findElections } from "./views/elections.js";
 
 const BOX = { minWidth: 204, height: 42 };
@@ -186,7 +186,7 @@ function Most({ parties }) {
 function Longest({ tickets, grown }) {
   const rows = tickets.toSorted((a, b) => b.waiting_ms - a.waiting_ms).slice(0, LISTED);
   const columns = [
-    ["Client", ({ holder }) => html`<${ClientName} name=${holder} />`, "main"],
+    ["Client", (ticket) => html`<${Client} ...${ticket} />`, "main"],
     ["Lock or limit", (ticket) => html`<${WaitTarget} ticket=${ticket} />`, "bare"],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + grown), "num bare corner"],
   ];

@@ -21,7 +21,9 @@ import { now, useAsk, useLive } from "../live.js";
  * @typedef {{ labels?: string, title: string, state: string, isMostlyTainted: boolean }} Pool The page adds it to a claim for any of several locks.
  * @typedef {Waiter & {
  *   locks: string[], user?: string, session?: string, limit?: FullLimit, count?: number, tainted_locks?: string[], pool?: Pool,
- *   blocked_by: (Client & { lock: string, fence?: number })[],
+ *   blocked_by: (Client & { lock: string, fence?: number })[], position: number, owner?: string, labels?: string,
+ *   detached?: boolean, ttl_ms?: number, earliest_start_ms?: number,
+ *   set_aside?: "long-lease" | "too-few-devices" | "frozen-zone", kept_locks?: string[], kept_for?: string,
  * }} Ticket
  * @typedef {{ tickets: Ticket[], cursor?: string }} TicketPage
  *
@@ -40,7 +42,7 @@ import { now, useAsk, useLive } from "../live.js";
  * @typedef {{ items: Item[], cursor?: string }} ItemPage
  *
  * @typedef {{ user: string | null, rights: { verb: string, locks: string, zone: string }[], zones?: string[] }} Me
- * @typedef {{ message?: string, detail?: string, code?: string, outcome?: string, holders?: Holder[] }} Problem
+ * @typedef {{ message?: string, detail?: string, code?: string, outcome?: string, holders?: Holder[], kept_for?: string }} Problem
  * @typedef {Record<string, string | undefined>} Params The query in the address of a view.
  * @typedef {<Body>(path: string) => Promise<Body>} Request Requests one document.
  */

@@ -1,18 +1,18 @@
 // The waiting claims of the zone, without those that wait by design: idle workers, and the standbys
 // of elections.
 
-import { addressOf } from "../ask.js";
+import { addressOf, withParams } from "../ask.js";
 import { addPools } from "../views/pools/labels.js";
 import { PAGE_MAX, useAnswer } from "./api.js";
 import { isIdleWorker, isWorkersLock } from "./names.js";
 
-/** @import { Lock, Request, Ticket, TicketPage } from "./api.js" */
+/** @import { Answer, Lock, Request, Ticket, TicketPage } from "./api.js" */
 
 /** The most locks that one refresh looks up. Until its turn comes, a standby counts as a blocked claim. */
 const LOOKUPS_MAX = 24;
 
 /**
- * The lock of each grant that blocks a claim, by its fence. It tells the holder's owner, and whether it is a leader.
+ * The lock of each grant that blocks a claim, by its fence. It tells whether the holder is a leader.
  * @type {Map<number, Lock>}
  */
 let blockingLocks = new Map();
@@ -29,6 +29,9 @@ export const isElection = ({ holders, written }) => holders.length === 1 && !hol
  */
 export const blockedClients = (lock) => (isElection(lock) || isWorkersLock(lock.lock) ? 0 : lock.waiting);
 
+/** @type {(prefix?: string) => Answer<TicketPage>} */
+export const useTickets = (prefix) => useAnswer(withParams("/v1/tickets", { prefix, limit: PAGE_MAX }));
+
 /** The oldest claims, the oldest first. */
 export const useClaims = () => useAnswer(`/v1/tickets?limit=${PAGE_MAX}`, { read: readClaims });
 
@@ -41,15 +44,12 @@ async function readClaims(path, request) {
   const { tickets, cursor } = await request(path);
   const claims = tickets.filter((ticket) => !isIdleWorker(ticket));
   await addPools(claims.filter(({ count }) => count), request);
-  const candidates = claims.filter(({ locks, pool, limit, tainted }) => locks.length === 1 && !pool && !limit && !tainted);
+  const candidates = claims.filter(({ locks, pool, limit, tainted, detached }) => locks.length === 1 && !pool && !limit && !tainted && !detached);
   const locksByFence = new Map(candidates.flatMap(({ blocked_by: blockers }) => blockers.flatMap(({ fence, lock }) => (fence ? [[fence, lock]] : []))));
   const known = new Map([...blockingLocks].filter(([fence]) => locksByFence.has(fence)));
   const unknown = [...locksByFence].filter(([fence]) => !known.has(fence)).slice(0, LOOKUPS_MAX);
   await Promise.all(unknown.map(async ([fence, lock]) => known.set(fence, await request(addressOf(lock)))));
   blockingLocks = known;
-  for (const blocker of claims.flatMap(({ blocked_by: blockers }) => blockers)) {
-    blocker.owner = known.get(blocker.fence ?? 0)?.holders.find(({ fence }) => fence === blocker.fence)?.owner;
-  }
   const leaderLocks = new Set([...known.values()].filter(isElection).map(({ lock }) => lock));
   /** @type {Set<Ticket>} */
   const standbys = new Set(candidates.filter(({ locks }) => leaderLocks.has(locks[0])));

@@ -9,7 +9,7 @@ const JOINER_OR_VARIATION = String.raw`[\p{Join_Control}\p{Variation_Selector}]`
 const ALWAYS_INVISIBLE = String.raw`(?![\n\t \u3000]|${JOINER_OR_VARIATION})[\p{Cc}\p{White_Space}\p{Default_Ignorable_Code_Point}\ufff9-\ufffb]`;
 const INVISIBLE = new RegExp(String.raw`(?:${ALWAYS_INVISIBLE}|(?<!\P{ASCII})${JOINER_OR_VARIATION})${JOINER_OR_VARIATION}*`, "gu");
 /** The attributes that people read or hear. */
-const TEXT_ATTRIBUTES = ["title", "aria-label"];
+const TEXT_ATTRIBUTES = ["title", "label", "aria-label"];
 
 /**
  * The text with escapes such as `\u202e`, as the command line prints them.

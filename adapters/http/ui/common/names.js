@@ -151,6 +151,9 @@ export const clientTitle = (client) => (isBooking(client) && client.owner !== cl
 /** @param {string} labels a selector */
 export const poolTitle = (labels) => labels.replace(new RegExp(QUOTED, "gs"), plainValue);
 
+/** Orders the numbers in names by their value: `dev/2` before `dev/10`. */
+export const compareNaturally = new Intl.Collator("en", { numeric: true }).compare;
+
 /**
  * The parts of a name, each with the separators that follow it.
  * @param {string} name

@@ -21,8 +21,8 @@ export const userZones = () => [...new Set([...(me?.zones ?? []), zone])];
 /** The owner of the user's bookings: the user's name, or else the name that was last typed in this browser. */
 export const ownerName = () => /** @type {string} */ (me ? (me.user ?? recall("owner") ?? "") : "");
 
-/** @param {Client} client */
-export const isOwnBooking = ({ user, owner }) => user === userName() && owner === ownerName();
+/** @param {Client} client A known user may book under any owner. */
+export const isOwnBooking = ({ user, owner }) => user === userName() && (user ? Boolean(owner) : owner === ownerName());
 
 /** @param {"lock" | "force"} verb */
 export const permittedPatterns = (verb) => (me?.rights ?? [])

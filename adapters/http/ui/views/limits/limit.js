@@ -1,5 +1,6 @@
 // One limit with its overrides: its use for each value, and the jobs that wait for it.
 
+import { useTickets } from "../../common/claims.js";
 import { useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
 import { describeValues, limitRoute, quote, viewRoute } from "../../common/names.js";
@@ -7,7 +8,7 @@ import { Figures, LimitLink } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
 import { ClientName, Empty, Table, Trouble } from "../../parts.js";
-import { useCancelButtons } from "../locks/actions.js";
+import { CancelButton } from "../locks/actions.js";
 import { describeMaximum } from "./maximum.js";
 import { UsageTable, useUsage } from "./usage.js";
 
@@ -58,7 +59,7 @@ export function Limit({ name, params }) {
 /** @param {{ values: Usage[], elapsedMs: number }} props */
 function WaitingJobs({ values, elapsedMs }) {
   const [dialog, openDialog] = useDialog();
-  const cancelButton = useCancelButtons(openDialog);
+  const tickets = useTickets().body?.tickets;
   const waiting = values.reduce((sum, value) => sum + value.waiting, 0);
   const jobs = values.flatMap(({ lock, waiters }) => waiters.map((waiter, ahead) => ({ ...waiter, lock, position: ahead + 1 })));
   const shown = jobs.sort((a, b) => b.waiting_ms - a.waiting_ms).slice(0, ROWS_SHOWN);
@@ -68,7 +69,7 @@ function WaitingJobs({ values, elapsedMs }) {
     ["Value", ({ lock }) => html`<code>${describeValues(lock)}</code>`],
     ["Position", ({ position }) => position, "num"],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + elapsedMs), "num"],
-    ["", (job) => cancelButton(job.lock, job), "act"],
+    ["", (job) => html`<${CancelButton} lock=${job.lock} waiter=${job} tickets=${tickets} openDialog=${openDialog} />`, "act"],
   ];
   return html`<section>
     <h2>Waiting jobs</h2>

@@ -1,17 +1,18 @@
 // What an operator can do about a lock: revoke it, take it from its holder, or cancel a wait.
 
-import { addressOf, withParams } from "../../ask.js";
-import { PAGE_MAX, useAnswer } from "../../common/api.js";
+import { addressOf } from "../../ask.js";
 import { ActionButton, ActionDialog, sendChange } from "../../common/dialog.js";
 import { html } from "../../common/html.js";
+import { isBooking } from "../../common/names.js";
 import { isOwnBooking, isPermitted, userName } from "../../common/permissions.js";
 import { about, span } from "../../format.js";
 import { recall, remember } from "../../memory.js";
 import { Client, LockName } from "../../parts.js";
 import { BookingActions } from "../sharing/booking.js";
+import { CancelBookingButton, isOwnWaitingBooking } from "../sharing/waiting-booking.js";
 
 /**
- * @import { Answer, Holder, Problem, TicketPage, Waiter } from "../../common/api.js"
+ * @import { Holder, Problem, Ticket, Waiter } from "../../common/api.js"
  * @import { Fields } from "../../common/dialog.js"
  * @import { OpenDialog } from "../../common/hooks.js"
  * @typedef {{ lock: string, holder: Holder, onClose: () => void }} GrantDialogProps
@@ -27,23 +28,19 @@ const MINUTES_TO_FINISH = { "1 minute": 1, "5 minutes": 5, "15 minutes": 15, "1 
  */
 export function HolderActions({ lock, holder, openDialog }) {
   const props = { lock, holder, openDialog };
-  if (isOwnBooking(holder) && isPermitted("lock", lock)) return html`<${BookingActions} ...${props} />`;
-  return isPermitted("force", lock) && html`
+  const ownActions = html`<${BookingActions} ...${props} />`;
+  // A grant of the same user with another owner may be that of a job.
+  if (!isPermitted("force", lock) || (isOwnBooking(holder) && isBooking(holder) && isPermitted("lock", lock))) return ownActions;
+  return html`${ownActions}
     ${holder.remaining_ms !== null && html`<${ActionButton} label="Revoke" dialog=${RevokeDialog} ...${props} />`}
     <${ActionButton} label="Force-unlock" kind="grave" dialog=${ForceDialog} ...${props} />`;
 }
 
-/**
- * Returns a function that gives a waiter its button, if the user may cancel the wait. Only the list of tickets has their users.
- * @param {OpenDialog} openDialog
- * @param {string} [prefix] that of the locks
- * @returns {(lock: string, waiter: Waiter) => unknown}
- */
-export function useCancelButtons(openDialog, prefix) {
-  /** @type {Answer<TicketPage>} */
-  const { body } = useAnswer(withParams("/v1/tickets", { prefix, limit: PAGE_MAX }));
-  const own = new Set(body?.tickets.filter(({ user }) => user && user === userName()).map(({ ticket }) => ticket));
-  return (lock, waiter) => (isPermitted("force", lock) || own.has(waiter.ticket))
+/** @param {{ lock: string, waiter: Waiter, tickets?: Ticket[], openDialog: OpenDialog }} props The tickets tell whose wait it is. */
+export function CancelButton({ lock, waiter, tickets, openDialog }) {
+  const claim = tickets?.find(({ ticket }) => ticket === waiter.ticket);
+  if (claim && isOwnWaitingBooking(claim)) return html`<${CancelBookingButton} ticket=${claim} openDialog=${openDialog} />`;
+  return (isPermitted("force", lock) || (claim?.user && claim.user === userName()))
     && html`<${ActionButton} label="Cancel wait" dialog=${CancelDialog} waiter=${waiter} openDialog=${openDialog} />`;
 }
 
@@ -78,7 +75,7 @@ function RevokeDialog({ lock, holder, onClose }) {
   };
   const leaseMs = holder.remaining_ms ?? 0;
   const effect = html`The holder keeps the lock (fence <code>${holder.fence}</code>) for the rest of its lease, <strong>${span(leaseMs)}</strong>,
-    ${" "}and cannot renew it beyond the time to finish. ${holder.owner && "Its owner is not notified. "}To end it sooner, use Force-unlock.`;
+    ${" "}and cannot renew it beyond the time to finish. ${holder.owner && "Its owner sees your name and reason in the Overview. "}To end it sooner, use Force-unlock.`;
   return html`<${ActionDialog} title=${html`Revoke <${LockName} lock=${lock} /> from <${Client} ...${holder} />?`} effect=${effect}
       confirmLabel="Revoke the lock" dryRun=${{ path, form: { ...grant, reason: DRY_RUN_REASON } }} perform=${perform}
       describeRefusal=${describeGrantRefusal("revoked")} whereToCheck="The history of the lock shows whether it was revoked." onClose=${onClose}>

@@ -22,13 +22,13 @@ const ITEMS_SEARCHED = 100;
 export const ROWS_SHOWN = 5;
 
 /**
- * The locks and limits for which a claim has waited long, by the sum of their waiting times.
+ * The locks and limits for which a claim has waited long, by the sum of their waiting times. Bookings wait by design.
  * @param {Ticket[]} tickets The oldest first.
  * @param {number} elapsedMs
  * @returns {LongWait[]}
  */
 export function findLongWaits(tickets, elapsedMs) {
-  const groups = Map.groupBy(tickets, ({ limit, pool, locks }) => JSON.stringify(limit ? [limit.name, limit.pairs] : (pool?.title ?? { locks })));
+  const groups = Map.groupBy(tickets.filter(({ detached }) => !detached), ({ limit, pool, locks }) => JSON.stringify(limit ? [limit.name, limit.pairs] : (pool?.title ?? { locks })));
   return [...groups]
     .map(([id, group]) => ({ id, longest: group[0], waiting: group.length, totalMs: group.reduce((sum, { waiting_ms: ms }) => sum + ms, 0) }))
     .filter(({ longest }) => longest.waiting_ms + elapsedMs >= LONG_WAIT_MS)
@@ -70,5 +70,5 @@ export async function readQueues(path, request) {
     const { items } = await request(withParams(`${queuePath(queue.queue)}/items`, { state: "failed", limit: 1 }));
     queue.oldestFailed = items[0];
   }
-  return { stuck: await findStuckQueues(queues, request), failing, hasMore: Boolean(cursor) };
+  return { stuck: await findStuckQueues(queues, request), failing, hasAny: queues.length > 0, hasMore: Boolean(cursor) };
 }

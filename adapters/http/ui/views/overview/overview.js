@@ -1,5 +1,5 @@
-// The first page: the user's bookings, what needs attention, the health of the servers and the recent
-// activity. It leaves out what the user may not read.
+// The first page: the user's bookings, the free devices, what needs attention, the health of the servers and
+// the recent activity. It leaves out what the user may not read, and what the zone does not use.
 
 import { assess, ServerHealth } from "../../cluster.js";
 import { isHidden, PAGE_MAX, POLL_SECONDS, useAnswer } from "../../common/api.js";
@@ -22,6 +22,7 @@ import { BookDialog } from "../sharing/booking.js";
 import { FreezeDialog } from "../sharing/taints.js";
 import { OwnBookings } from "./bookings.js";
 import { findLongWaits, LONG_WAIT_MS, readQueues, ROWS_SHOWN } from "./findings.js";
+import { FreeDevices } from "./free-devices.js";
 import { Freezes } from "./freezes.js";
 
 /**
@@ -31,8 +32,8 @@ import { Freezes } from "./freezes.js";
  * @import { FailingQueue, LongWait, StuckQueue } from "./findings.js"
  */
 
-/** @param {{ servers: Answer<unknown>, groups?: Groups, me?: Me, params: Params }} props */
-export function Overview({ servers, groups, me, params }) {
+/** @param {{ servers: Answer<unknown>, groups?: Groups, me?: Me, hasPools: boolean, params: Params }} props */
+export function Overview({ servers, groups, me, hasPools, params }) {
   const [dialog, openDialog] = useDialog();
   const mayLock = permittedPatterns("lock").length > 0;
   const claims = useClaims();
@@ -50,9 +51,9 @@ export function Overview({ servers, groups, me, params }) {
   const health = servers.body ? assess(servers.body) : undefined;
   const figures = [
     figure("Long waits", waits.length, "warning", "waits", blocked.length ? count(blocked.length, "claim waits", "claims wait") : "no claim waits"),
-    figure("Full limits", full.length, jobs > 0 && "warning", "limits", jobs ? count(jobs, "job waits", "jobs wait") : "no job waits"),
-    figure("Failed items", sumOf(failing, "failed"), "danger", "queues", inQueues(failing)),
-    figure("Stuck items", sumOf(stuck, "items"), "warning", "queues", inQueues(stuck)),
+    Boolean(usage.body?.limits.length) && figure("Full limits", full.length, jobs > 0 && "warning", "limits", jobs ? count(jobs, "job waits", "jobs wait") : "no job waits"),
+    queues.body?.hasAny && figure("Failed items", sumOf(failing, "failed"), "danger", "queues", inQueues(failing)),
+    queues.body?.hasAny && figure("Stuck items", sumOf(stuck, "items"), "warning", "queues", inQueues(stuck)),
     health && figure("Server problems", health.wrong.length, "danger", "cluster", `among ${count(health.servers.length, "server")}${ofGroup(groups?.own)}`),
   ];
   return html`
@@ -62,8 +63,9 @@ export function Overview({ servers, groups, me, params }) {
       ${mayLock && html`<${ActionButton} label="Book" kind="primary" dialog=${BookDialog} openDialog=${openDialog} />`}
     </div>
     <div class="sections">${dialog}</div>
-    <div class="sections">${mayLock && ownerName() && html`<${OwnBookings} owner=${ownerName()} openDialog=${openDialog} />`}</div>
+    <div class="sections">${mayLock && ownerName() && html`<${OwnBookings} owner=${ownerName()} claims=${claims} openDialog=${openDialog} />`}</div>
     <${Freezes} me=${me} openDialog=${openDialog} />
+    <div class="sections">${hasPools && html`<${FreeDevices} tickets=${blocked} openDialog=${openDialog} />`}</div>
     ${unfinished && html`<${Trouble} told=${unfinished} />`}
     ${!answers.length && html`<${Empty}>You may not read any lock in this zone. An admin can allow it with <code>tenure user allow</code>.<//>`}
     ${answers.length > 0 && !unfinished && html`<div class="summary"><${Figures} figures=${figures} /></div>`}
@@ -133,7 +135,8 @@ function LongWaits({ waits, elapsedMs }) {
 }
 
 /** @param {Ticket} ticket */
-function describeBlockers({ blocked_by: blockers, tainted, pool }) {
+function describeBlockers({ blocked_by: blockers, tainted, pool, kept_for: earlier }) {
+  if (earlier !== undefined && pool) return pool.state;
   if (pool?.isMostlyTainted) return html`<span class="danger">${pool.state}</span> ${blockers.length > 0 && html`<span class="note">the rest serves ${firstNames(blockers)}</span>`}`;
   if (pool) return html`${firstNames(blockers)} <span class="note">${pool.state}</span>`;
   const names = blockers.map((client) => (client.fence ? client : { holder: `${shortenPath(client.holder)} (ahead in the queue)` }));

@@ -1,74 +1,68 @@
 // The free, taken and tainted devices of one pool, the jobs that wait for them, and their history.
 
-import { withParams } from "../../ask.js";
 import { PAGE_MAX, useAnswer } from "../../common/api.js";
-import { ActionButton } from "../../common/dialog.js";
+import { useTickets } from "../../common/claims.js";
 import { useDialog } from "../../common/hooks.js";
 import { html } from "../../common/html.js";
+import { pairsOf, plainValue, poolTitle } from "../../common/names.js";
 import { Figures, WaitTarget } from "../../common/widgets.js";
 import { about, count, number } from "../../format.js";
 import { HistorySection } from "../../history/views.js";
 import { Client, Empty, LockLink, State, Table, Trouble } from "../../parts.js";
 import { describeEnd, describeHolders } from "../locks/describe.js";
-import { BookDialog, BookingActions, mayBook } from "../sharing/booking.js";
+import { BookButton, BookingActions } from "../sharing/booking.js";
 import { RepairButton, taintsOf, TaintText, useTaintOrigins } from "../sharing/taints.js";
-import { candidatesOf } from "./labels.js";
+import { CancelBookingButton, describeStart, isOwnWaitingBooking } from "../sharing/waiting-booking.js";
+import { candidatesOf, devicesPath, readDevices } from "./labels.js";
+import { describeDelay, statusOf } from "./status.js";
 
 /**
- * @import { Answer, Column, Lock, LockPage, Params, Ticket, TicketPage } from "../../common/api.js"
- * @typedef {"free" | "taken" | "tainted"} Status
+ * @import { Column, Lock, Params, Ticket } from "../../common/api.js"
+ * @import { Status } from "./status.js"
  */
 
 /** The symbol of `State` for each status. */
-const SYMBOLS = { free: "free", taken: "held", tainted: "lost" };
+const SYMBOLS = { free: "free", kept: "kept", taken: "held", tainted: "lost" };
 const JOBS_SHOWN = 20;
-
-/**
- * A device counts as tainted also while a client holds it. One in its lock delay, or with a client
- * whose turn it is, is taken.
- * @param {Lock} lock
- * @returns {Status}
- */
-function statusOf({ state, waiters, written, tainted_prefix: inherited }) {
-  if (written?.taints || inherited) return "tainted";
-  return state === "free" || (state === "kept" && waiters.every(({ tainted }) => tainted)) ? "free" : "taken";
-}
 
 /** @param {{ labels: string, params: Params }} props `labels` is a selector. */
 export function Devices({ labels, params }) {
-  /** @type {Answer<LockPage>} */
-  const answer = useAnswer(withParams("/v1/locks", { labels, limit: PAGE_MAX }));
+  const answer = useAnswer(devicesPath(labels), { read: readDevices });
   const { body, elapsedMs } = answer;
   const devices = body?.locks ?? [];
   const names = new Set(devices.map(({ lock }) => lock));
-  /** @type {Answer<TicketPage>} */
-  const tickets = useAnswer(`/v1/tickets?limit=${PAGE_MAX}`);
-  const jobs = tickets.body?.tickets.filter((ticket) => candidatesOf(ticket).some((lock) => names.has(lock))) ?? [];
+  const tickets = useTickets();
+  const claims = tickets.body?.tickets ?? [];
+  const jobs = claims.filter((ticket) => poolTitle(ticket.labels ?? "") === poolTitle(labels) || candidatesOf(ticket).some((lock) => names.has(lock)));
   const origins = useTaintOrigins({ labels }, devices.flatMap((device) => taintsOf(device)));
   const [dialog, openDialog] = useDialog();
   /** @param {Status} status */
-  const total = (status) => number(devices.filter((device) => statusOf(device) === status).length);
+  const total = (status) => number(devices.filter((device) => statusOf(device, claims) === status).length);
+  /** @param {Lock} device */
+  const otherLabels = ({ written }) => [...pairsOf(written?.labels ?? "")].map(([name, value]) => `${name}=${plainValue(value)}`).filter((label) => label !== poolTitle(labels));
   /** @type {Column<Lock>[]} */
   const columns = [
     ["Device", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
-    ["State", (device) => html`<${State} kind=${SYMBOLS[statusOf(device)]}>${statusOf(device)}<//>`, "fit bare corner"],
-    ["Who and why", (device) => html`${statusOf(device) !== "free" && describeHolders(device, elapsedMs)}
+    ["State", (device) => html`<${State} kind=${SYMBOLS[statusOf(device, claims)]}>${statusOf(device, claims)}<//>`, "fit bare corner"],
+    devices.some((device) => otherLabels(device).length) && ["Labels", (device) => otherLabels(device).map((label) => html`<code>${label}</code> `), "bare labels"],
+    ["Who and why", (device) => html`${describeUse(device, claims, elapsedMs)}
       ${taintsOf(device).map((taint) => html`<div><${TaintText} taint=${taint} origins=${origins} /></div>`)}`, "bare reason"],
     ["Until", ({ holders: [first] }) => first && describeEnd(first, elapsedMs)],
     ["", (device) => html`${device.holders.map((holder) => html`<${BookingActions} lock=${device.lock} holder=${holder} openDialog=${openDialog} />`)}
-      ${mayBook(device) && html`<${ActionButton} label="Book" dialog=${BookDialog} lock=${device.lock} openDialog=${openDialog} />`}
+      <${BookButton} devices=${[device]} tickets=${claims} openDialog=${openDialog} />
       <${RepairButton} lock=${device} isInList openDialog=${openDialog} />`, "act"],
   ];
   return html`
     <div class="sections">
       <${Trouble} told=${answer} />
       ${body && !devices.length && html`<${Empty}>No lock that you may see has these labels.<//>`}
-      ${body?.cursor && html`<p class="notice">Only the first ${count(devices.length, "device")} are listed and counted. Add a label to see the others.</p>`}
+      ${devices.length > PAGE_MAX && html`<p class="notice">Only the first ${count(PAGE_MAX, "device")} are listed${body?.cursor && `, and ${number(devices.length)} counted`}. Add a label to see the others.</p>`}
     </div>
     ${devices.length > 0 && html`
       <div class="pool-summary">
         <${Figures} figures=${[
           ["Free", total("free")],
+          total("kept") !== "0" && ["Kept", total("kept"), "", { tone: "warning" }],
           ["Taken", total("taken")],
           ["Tainted", total("tainted"), "", { tone: total("tainted") !== "0" && "danger" }],
           ["Waiting", tickets.body ? `${number(jobs.length)}${tickets.body.cursor ? "+" : ""}` : "–", "", { tone: jobs.length > 0 && "warning" }],
@@ -76,22 +70,33 @@ export function Devices({ labels, params }) {
       </div>
       <section class="devices">
         <div class="page-head"><h2>Devices</h2>
-          ${devices.some(mayBook) && html`<${ActionButton} label="Book any device" kind="primary" dialog=${BookDialog} labels=${labels} openDialog=${openDialog} />`}
+          <${BookButton} devices=${devices} labels=${labels} tickets=${claims} kind="primary" openDialog=${openDialog} />
         </div>
-        <${Table} label="Devices" columns=${columns} rows=${devices} keyOf=${(/** @type {Lock} */ { lock }) => lock} />
+        <${Table} label="Devices" columns=${columns} rows=${devices.slice(0, PAGE_MAX)} keyOf=${(/** @type {Lock} */ { lock }) => lock} />
       </section>
-      <div class="sections">${jobs.length > 0 && html`<${WaitingJobs} jobs=${jobs} elapsedMs=${tickets.elapsedMs} />`}</div>
+      <div class="sections">${jobs.length > 0 && html`<${WaitingJobs} jobs=${jobs} elapsedMs=${tickets.elapsedMs} openDialog=${openDialog} />`}</div>
       <${HistorySection} scope=${{ labels }} params=${params} hasTimeline />`}
     ${dialog}`;
 }
 
-/** @param {{ jobs: Ticket[], elapsedMs: number }} props */
-function WaitingJobs({ jobs, elapsedMs }) {
+/** @type {(device: Lock, claims: Ticket[], elapsedMs: number) => unknown} */
+function describeUse(device, claims, elapsedMs) {
+  const keeper = device.state === "kept" && claims.find(({ kept_locks: kept }) => kept?.includes(device.lock));
+  if (keeper) return html`for <${Client} ...${keeper} />, which needs ${count(keeper.count ?? 1, "device")}`;
+  return statusOf(device, claims) !== "free" && describeHolders(device, elapsedMs);
+}
+
+/** @param {{ jobs: Ticket[], elapsedMs: number, openDialog: import("../../common/hooks.js").OpenDialog }} props */
+function WaitingJobs({ jobs, elapsedMs, openDialog }) {
   /** @type {Column<Ticket>[]} */
   const columns = [
     ["Job", (job) => html`<${Client} ...${job} />`, "main"],
     ["Wants", (job) => (job.count ? count(job.count, "device") : html`<${WaitTarget} ticket=${job} />`)],
+    ["Position", ({ position, set_aside: reason }) => !reason && position],
+    jobs.some(({ detached }) => detached) && ["Earliest start", (job) => describeStart(job, elapsedMs)],
+    jobs.some(describeDelay) && ["Cause", describeDelay, "bare soft"],
     ["Waiting for", ({ waiting_ms: ms }) => about(ms + elapsedMs), "num bare corner"],
+    jobs.some(isOwnWaitingBooking) && ["", (job) => isOwnWaitingBooking(job) && html`<${CancelBookingButton} ticket=${job} openDialog=${openDialog} />`, "act"],
   ];
   return html`<section>
     <h2>Waiting jobs</h2>

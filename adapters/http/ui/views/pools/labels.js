@@ -1,13 +1,34 @@
-// Finds pools by the labels of their devices. The server knows only the candidates of each claim.
+// Finds pools by the labels of their devices.
 
 import { withParams } from "../../ask.js";
 import { PAGE_MAX } from "../../common/api.js";
-import { describePairs, lockTitle, pairsOf, pathOf, poolTitle, sharedPrefix } from "../../common/names.js";
+import { compareNaturally, describePairs, lockTitle, pairsOf, pathOf, poolTitle, sharedPrefix } from "../../common/names.js";
+import { describeDelay } from "./status.js";
 
 /** @import { Lock, LockPage, Request, Ticket } from "../../common/api.js" */
 
 /** A selector for the locks that have any label. */
 export const HAS_LABELS = "_pairs > 0";
+const DEVICES_MAX = 10 * PAGE_MAX;
+const MAIN_POOLS_MAX = 6;
+
+/** @param {string} labels */
+export const devicesPath = (labels) => withParams("/v1/locks", { labels, limit: PAGE_MAX });
+
+/**
+ * Joins the pages of a list of devices, in natural order. A cursor remains if there are too many.
+ * @type {(path: string, request: Request) => Promise<LockPage>}
+ */
+export async function readDevices(path, request) {
+  /** @type {LockPage} */
+  let page = await request(path);
+  const { locks } = page;
+  while (page.cursor && locks.length < DEVICES_MAX) {
+    page = await request(`${path}&cursor=${encodeURIComponent(page.cursor)}`);
+    locks.push(...page.locks);
+  }
+  return { locks: locks.sort((a, b) => compareNaturally(a.lock, b.lock)), cursor: page.cursor };
+}
 
 /** @param {Ticket} ticket */
 export const candidatesOf = ({ locks, tainted_locks: tainted = [] }) => [...new Set([...locks, ...tainted])];
@@ -17,14 +38,27 @@ export const candidatesOf = ({ locks, tainted_locks: tainted = [] }) => [...new 
  * @param {Lock[]} locks
  */
 export function groupByLabel(locks) {
-  const labels = locks.flatMap(({ lock, written }) => [...pairsOf(written?.labels ?? "")].map((pair) => ({ lock, label: pair.join("=") })));
+  const labels = locks.flatMap(({ lock, written }) => [...pairsOf(written?.labels ?? "")].map((pair) => ({ lock, name: pair[0], label: pair.join("=") })));
   return [...Map.groupBy(labels, ({ label }) => label)]
-    .map(([label, same]) => ({ label, locks: new Set(same.map(({ lock }) => lock)) }))
+    .map(([label, same]) => ({ label, name: same[0].name, locks: new Set(same.map(({ lock }) => lock)) }))
     .sort((a, b) => b.locks.size - a.locks.size);
 }
 
 /**
- * Gives each claim the smallest pool that has all its candidates.
+ * The largest pools, without those whose devices are all in larger ones, such as the racks of a lab.
+ * @param {ReturnType<typeof groupByLabel>} pools
+ */
+export function mainPools(pools) {
+  /** @type {typeof pools} */
+  const main = [];
+  for (const pool of pools) {
+    if (main.length < MAIN_POOLS_MAX && [...pool.locks].some((lock) => !main.some(({ locks }) => locks.has(lock)))) main.push(pool);
+  }
+  return main;
+}
+
+/**
+ * Gives each claim its pool. For a claim without labels, that is the smallest one that has all its candidates.
  * @param {Ticket[]} tickets
  * @param {Request} request
  */
@@ -38,10 +72,12 @@ export async function addPools(tickets, request) {
   for (const ticket of tickets) {
     const candidates = candidatesOf(ticket);
     const tainted = ticket.tainted_locks ?? [];
-    const labels = pools.findLast((pool) => candidates.every((lock) => pool.locks.has(lock)))?.label;
+    const labels = ticket.labels ?? pools.findLast((pool) => candidates.every((lock) => pool.locks.has(lock)))?.label;
     const [reason, ...others] = new Set(tainted.map((lock) => taints.get(lock)).filter(Boolean));
     const why = reason ? `: ${reason}${others.length ? ", …" : ""}` : "";
-    const state = tainted.length ? `${tainted.length} of ${candidates.length} tainted${why}` : `too few of ${candidates.length} are free`;
-    ticket.pool = { labels, title: labels ? poolTitle(labels) : `of ${lockTitle(candidates[0])}`, state, isMostlyTainted: 2 * tainted.length >= candidates.length };
+    const size = pools.find(({ label }) => label === ticket.labels)?.locks.size ?? candidates.length;
+    const causes = [tainted.length > 0 && `${tainted.length} of ${size} tainted${why}`, describeDelay(ticket)];
+    const state = causes.filter(Boolean).join("; ") || "too few are free";
+    ticket.pool = { labels, title: labels ? poolTitle(labels) : `of ${lockTitle(candidates[0])}`, state, isMostlyTainted: 2 * tainted.length >= size };
   }
 }

@@ -1,65 +1,101 @@
-// Books a lock, and extends or releases the booking. Its owner is the user's name, so that the command
+// Books a lock, and changes or releases the booking. Its owner is the user's name, so that the command
 // line can change it too, and the page keeps no token.
 
-import { addressOf, withParams } from "../../ask.js";
-import { PAGE_MAX, useAnswer } from "../../common/api.js";
+import { addressOf } from "../../ask.js";
+import { useAnswer } from "../../common/api.js";
 import { ActionButton, ActionDialog, RequiredInput, sendChange } from "../../common/dialog.js";
 import { html } from "../../common/html.js";
 import { lockTitle, pairsOf, poolTitle } from "../../common/names.js";
 import { isOwnBooking, isPermitted, ownerName, permittedPrefixes, userName } from "../../common/permissions.js";
-import { dayAndTime, span } from "../../format.js";
-import { DAY, formatExactly, HOUR, MINUTE } from "../../history/times.js";
+import { count, dayAndTime, span } from "../../format.js";
+import { HOUR, MINUTE } from "../../history/times.js";
 import { remember } from "../../memory.js";
 import { LockName } from "../../parts.js";
 import { useState } from "../../vendor/preact.js";
 import { describeTaints } from "../locks/describe.js";
-import { HAS_LABELS } from "../pools/labels.js";
+import { devicesPath, HAS_LABELS, readDevices } from "../pools/labels.js";
+import { statusOf } from "../pools/status.js";
+import { EndInput, HoursInput } from "./time-inputs.js";
+import { isOwnWaitingBooking } from "./waiting-booking.js";
 
 /**
- * @import { Answer, Holder, Lock, LockPage, Problem } from "../../common/api.js"
+ * @import { Holder, Lock, Problem, Ticket } from "../../common/api.js"
  * @import { Fields } from "../../common/dialog.js"
  * @import { OpenDialog } from "../../common/hooks.js"
  * @import { GrantDialogProps } from "../locks/actions.js"
  */
 
-const DURATIONS = [HOUR, 4 * HOUR, DAY, 3 * DAY, 7 * DAY];
-const LEASE_MAX = 30 * DAY;
+const NAME_BYTES_MAX = 128;
 const WHERE_TO_CHECK = "Before you try again, look at your bookings in the Overview.";
 
 /** @param {Lock} lock Reserved names belong to limits, queues and freezes. */
-export const mayBook = (lock) => lock.state === "free" && !describeTaints(lock) && isPermitted("lock", lock.lock)
-  && ![...pairsOf(lock.lock).keys()].some((name) => name.startsWith("_"));
+const mayBook = (lock) => !describeTaints(lock) && isPermitted("lock", lock.lock) && ![...pairsOf(lock.lock).keys()].some((name) => name.startsWith("_"));
+
+/**
+ * Books one device, or with `labels` any of a pool: at once if that is possible, and else when it is free.
+ * @param {{ devices: Lock[], labels?: string, tickets: Ticket[] }} props The others are those of `ActionButton`.
+ */
+export function BookButton({ devices, labels, tickets, ...props }) {
+  const lock = labels ? undefined : devices[0].lock;
+  const candidates = devices.filter((device) => mayBook(device) && !device.holders.some(isOwnBooking));
+  const isTaken = !candidates.some((device) => statusOf(device, tickets) === "free");
+  const own = tickets.find((ticket) => isOwnWaitingBooking(ticket) && (ticket.labels ? poolTitle(ticket.labels) === poolTitle(labels ?? "") : ticket.locks[0] === lock));
+  if (own) return html`<span class="warning own-position">Your position: ${own.position}</span>`;
+  const label = isTaken ? "Book when free" : labels ? "Book any device" : "Book";
+  return candidates.length > 0 && html`<${ActionButton} label=${label} dialog=${BookDialog} lock=${lock} labels=${labels} isTaken=${isTaken} ...${props} />`;
+}
 
 /** @param {{ lock: string, holder: Holder, openDialog: OpenDialog }} props */
 export function BookingActions(props) {
   const { lock, holder } = props;
   return isOwnBooking(holder) && isPermitted("lock", lock) && html`
-    ${holder.remaining_ms !== null && holder.revoked_ms === undefined && html`<${ActionButton} label="Extend" dialog=${ExtendDialog} ...${props} />`}
+    ${holder.remaining_ms !== null && holder.revoked_ms === undefined && html`
+      <${ActionButton} label="Extend" dialog=${RenewDialog} ...${props} />
+      ${holder.remaining_ms > 2 * MINUTE && html`<${ActionButton} label="Shorten" dialog=${RenewDialog} shorten ...${props} />`}`}
     <${ActionButton} label="Release" dialog=${ReleaseDialog} ...${props} />`;
 }
 
-/** @param {{ lock?: string, labels?: string, onClose: () => void }} props Without a lock or the labels of a pool, it asks for a name. */
-export function BookDialog({ lock, labels, onClose }) {
+/** @param {{ lock?: string, labels?: string, isTaken?: boolean, onClose: () => void }} props Without a lock or the labels of a pool, it asks for a name. */
+export function BookDialog({ lock, labels, isTaken = false, onClose }) {
+  const [waits, setWaits] = useState(isTaken);
+  const [wasRefused, setRefused] = useState(false);
   /** @param {Fields} fields */
-  const perform = async ({ name, reason, end, owner }) => {
+  const perform = async ({ name, reason, end, hours, owner }) => {
     if (owner) remember("owner", owner.trim());
-    const form = { holder: reason.trim(), owner: owner?.trim() ?? ownerName(), ttl_ms: Date.parse(end) - Date.now() };
-    /** @type {{ lock: string }} */
-    const grant = await sendChange(labels ? { path: "/v1/locks", form: { ...form, labels, any: "random" } } : { path: addressOf(lock ?? name.trim()), form });
-    return `${lockTitle(grant.lock)} is yours until ${dayAndTime(Date.parse(end))}.`;
+    const sentAt = Date.now();
+    const terms = waits ? { detached: true, ttl_ms: Math.round(Number(hours) * HOUR) } : { ttl_ms: Date.parse(end) - sentAt };
+    const form = { holder: reason.trim(), owner: owner?.trim() ?? ownerName(), ...terms };
+    const change = labels ? { path: "/v1/locks", form: { ...form, labels, any: "random" } } : { path: addressOf(lock ?? name.trim()), form };
+    /** @type {{ lock: string } | { position: number }} */
+    const answer = await sendChange(change).catch((problem) => {
+      if (problem.code === "held") setRefused(true);
+      throw problem;
+    });
+    if ("position" in answer) return `You have position ${answer.position} in the queue, and can close this page. The Overview shows when your booking begins.`;
+    return `${lockTitle(answer.lock)} is yours until ${dayAndTime(sentAt + form.ttl_ms)}.`;
   };
   const target = lock ? html`<${LockName} lock=${lock} />` : labels ? html`any device of <span class="name">${poolTitle(labels)}</span>` : "a system";
-  return html`<${ActionDialog} title=${html`Book ${target}`} effect="Others see your name and reason. Jobs wait until the end."
-      confirmLabel="Book" perform=${perform} describeRefusal=${describeBookingRefusal} whereToCheck=${WHERE_TO_CHECK} onClose=${onClose}>
+  const effect = waits ? "Your time starts when it is your turn, even if this page is closed. You wait for up to 30 days." : "Jobs wait until the end.";
+  return html`<${ActionDialog} title=${html`Book ${target}`} effect="Others see your name and reason. ${effect}"
+      confirmLabel=${waits ? "Book when free" : "Book"} perform=${perform} describeRefusal=${describeBookingRefusal} whereToCheck=${WHERE_TO_CHECK} onClose=${onClose}>
     ${!lock && !labels && html`<${SystemInput} />`}
-    <${RequiredInput} label="Reason" name="reason" maxlength="128" placeholder="load test" />
-    ${!userName() && html`<${RequiredInput} label="Your name" name="owner" maxlength="128" defaultValue=${ownerName()} />`}
-    <${EndInput} label="For" remainingMs=${0} />
+    <${RequiredInput} label="Reason" name="reason" onInput=${checkLength} placeholder="load test" />
+    ${!userName() && html`<${RequiredInput} label="Your name" name="owner" onInput=${checkLength} defaultValue=${ownerName()} />`}
+    ${wasRefused && html`<label class="option"><input type="checkbox" checked=${waits} onChange=${() => setWaits(!waits)} />Wait until it is free</label>`}
+    ${waits ? html`<${HoursInput} />` : html`<${EndInput} label="For" />`}
   <//>`;
 }
 
+/** @param {{ target: HTMLInputElement }} event The server counts bytes, unlike `maxlength`. */
+function checkLength({ target }) {
+  const text = target.value.trim();
+  const { read } = new TextEncoder().encodeInto(text, new Uint8Array(NAME_BYTES_MAX));
+  target.setCustomValidity(read < text.length ? `Shorten this text by ${count([...text.slice(read)].length, "character")}.` : "");
+}
+
 /** @type {(reason: string, problem: Problem) => string} */
-function describeBookingRefusal(reason, { holders = [] }) {
+function describeBookingRefusal(reason, { holders = [], kept_for: earlier }) {
+  if (earlier !== undefined) return `Not booked. Free devices are kept for ${earlier}, which came first.`;
   const sentences = holders.filter(({ fence }) => fence).map((holder) => {
     const until = holder.remaining_ms ? ` until ${dayAndTime(Date.now() + holder.remaining_ms)}` : "";
     const person = holder.user ?? holder.owner;
@@ -69,21 +105,23 @@ function describeBookingRefusal(reason, { holders = [] }) {
   return sentences.length ? `Not booked. ${sentences.join(" ")}` : `Not booked: ${reason}.`;
 }
 
-/** @param {GrantDialogProps} props */
-function ExtendDialog({ lock, holder, onClose }) {
+/** @param {GrantDialogProps & { shorten?: boolean }} props */
+function RenewDialog({ lock, holder, shorten = false, onClose }) {
+  const [verb, refusal] = shorten ? ["Shorten", "Not shortened"] : ["Extend", "Not extended"];
   /** @param {Fields} fields */
   const perform = async ({ end }) => {
-    const form = { owner: holder.owner, ttl_ms: Date.parse(end) - Date.now() };
+    const form = { owner: holder.owner, ttl_ms: Date.parse(end) - Date.now(), ...(shorten && { shorten }) };
     /** @type {{ remaining_ms?: number, revoked_ms?: number }} */
     const lease = await sendChange({ method: "PATCH", path: addressOf(lock), form, fence: holder.fence });
     const until = dayAndTime(Date.now() + (lease.revoked_ms ?? lease.remaining_ms ?? form.ttl_ms));
+    if (shorten && lease.remaining_ms !== undefined) return `${refusal}: the booking was renewed meanwhile, and ends ${until}. Try again.`;
     return `${lease.revoked_ms === undefined ? "" : "An operator has revoked the booking. "}${lockTitle(lock)} is yours until ${until}.`;
   };
   /** @type {(reason: string, problem: Problem) => string} */
-  const describeRefusal = (reason, { code }) => `Not extended: ${code === "not-held" ? "this booking has ended. Book the system again" : reason}.`;
-  return html`<${ActionDialog} title=${html`Extend <${LockName} lock=${lock} />`} effect="Your booking “${holder.holder}” ends in ${span(holder.remaining_ms ?? 0)}."
-      confirmLabel="Extend" perform=${perform} describeRefusal=${describeRefusal} whereToCheck=${WHERE_TO_CHECK} onClose=${onClose}>
-    <${EndInput} label="By" remainingMs=${holder.remaining_ms} />
+  const describeRefusal = (reason, { code }) => `${refusal}: ${code === "not-held" ? "this booking has ended. Book the system again" : reason}.`;
+  return html`<${ActionDialog} title=${html`${verb} <${LockName} lock=${lock} />`} effect="Your booking “${holder.holder}” ends in ${span(holder.remaining_ms ?? 0)}."
+      confirmLabel=${verb} perform=${perform} describeRefusal=${describeRefusal} whereToCheck=${WHERE_TO_CHECK} onClose=${onClose}>
+    ${shorten ? html`<${EndInput} label="End in" maxMs=${holder.remaining_ms} />` : html`<${EndInput} label="By" baseMs=${holder.remaining_ms} />`}
   <//>`;
 }
 
@@ -101,9 +139,8 @@ function ReleaseDialog({ lock, holder, onClose }) {
 
 /** Suggests the free systems that have a label. The server does not know the other free ones. */
 function SystemInput() {
-  /** @type {Answer<LockPage>} */
-  const { body } = useAnswer(withParams("/v1/locks", { labels: HAS_LABELS, limit: PAGE_MAX }), { followsEvents: false });
-  const free = body?.locks.filter(mayBook).map(({ lock }) => lock) ?? [];
+  const { body } = useAnswer(devicesPath(HAS_LABELS), { followsEvents: false, read: readDevices });
+  const free = body?.locks.filter((lock) => lock.state === "free" && mayBook(lock)).map(({ lock }) => lock) ?? [];
   const [name, setName] = useState("");
   const isUnknown = name && body && !body.locks.some(({ lock }) => lock === name);
   /** @param {{ target: HTMLInputElement }} event */
@@ -115,21 +152,4 @@ function SystemInput() {
       placeholder=${free[0] ?? `${permittedPrefixes("lock")[0] || "staging/"}1`} />
     <p class="input-note warning" aria-live="polite">${isUnknown && "This name is in no pool. Check its spelling: any name can be booked."}</p>
     <datalist id="free-systems">${free.map((lock) => html`<option value=${lock} />`)}</datalist>`;
-}
-
-/**
- * The end of a booking: a usual duration after the time that remains, or any minute.
- * @param {{ label: string, remainingMs: number }} props
- */
-function EndInput({ label, remainingMs }) {
-  const [openedAt] = useState(Date.now());
-  const after = (/** @type {number} */ ms) => formatExactly(openedAt + Math.min(LEASE_MAX, remainingMs + ms)).slice(0, 16).replace(" ", "T");
-  const [end, setEnd] = useState(after(DURATIONS[1]));
-  return html`<div class="booking-end">
-    <div class="field" role="group" aria-labelledby="duration-label"><span id="duration-label">${label}</span>
-      <div class="segments">${DURATIONS.map((ms) => html`<button type="button" aria-pressed=${end === after(ms)} onClick=${() => setEnd(after(ms))}>${span(ms)}</button>`)}</div>
-    </div>
-    <${RequiredInput} label="Until" name="end" type="datetime-local" value=${end} min=${after(MINUTE)} max=${after(LEASE_MAX)}
-      onInput=${(/** @type {{ target: HTMLInputElement }} */ event) => setEnd(event.target.value)} />
-  </div>`;
 }
