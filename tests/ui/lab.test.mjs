@@ -126,7 +126,7 @@ async function claimRack(labels, ttl, holder) {
 
 test("a device is free while a job is set aside", async () => {
   await claimRack("rack=r0", "3d", "weekly");
-  await row("Waiting jobs", /weekly.*lets others go first/).waitFor();
+  await row("Waiting jobs", /weekly.*later claims go first/).waitFor();
   await click(row("Devices", "dev/2 free"), "Book …");
   await page.getByLabel("Reason").fill("screenshots");
   await confirm("Book", "dev/2 is yours");

@@ -62,9 +62,10 @@ async function openView(view, size, colorScheme) {
   await page.waitForFunction(() => !document.querySelector('main .soon, main [aria-busy="true"]'));
   if (route === "locks") await page.getByRole("navigation", { name: "Folders", exact: true }).waitFor();
   if (view === "overview") await page.getByRole("row", { name: BLOCKED.lock }).first().waitFor();
-  if (view === "pools" && size === "desktop") await page.setViewportSize({ ...SIZES.desktop, height: 728 });
+  if (view === "pools" && size === "desktop") await page.setViewportSize({ ...SIZES.desktop, height: 748 });
   if (view === "overview") await page.getByText("set by rita").waitFor();
   if (view === "bookings") await page.getByRole("list", { name: "Your bookings" }).waitFor();
+  if (route === "overview") await page.getByRole("list", { name: "Free devices" }).waitFor();
   if (view === "book") {
     await page.getByRole("button", { name: "Book …" }).click();
     await page.getByLabel("Reason").fill("checkout tests");

@@ -169,7 +169,7 @@ test("jobs that wait for a busy pool are no deadlock, and each is one line of th
   await page.locator(".graph .limit", { hasText: "pool kind=rig" }).waitFor();
   assert.equal(await page.locator(".graph .circle").count(), 0);
   await show("history?prefix=rig/");
-  await page.locator(".timeline-row", { hasText: "rig/1 and 1 more" }).waitFor();
+  await page.locator(".timeline-row", { hasText: "pool kind=rig" }).waitFor();
   assert.equal(await page.getByRole("button", { name: "waited for" }).count(), 2);
 });
 

@@ -1,6 +1,6 @@
 // Grants, waits and closures as the server reports them, and their outcomes in words.
 
-import { describePairs, lockTitle, quote, shortenPath } from "../common/names.js";
+import { describePairs, lockTitle, poolTitle, quote, shortenPath } from "../common/names.js";
 import { sharing, span } from "../format.js";
 
 /**
@@ -13,6 +13,7 @@ import { sharing, span } from "../format.js";
  * @property {number} [capacity]
  * @property {string} [user]
  * @property {string} [owner]
+ * @property {string} [labels] the selector of a wait for a pool
  * @property {number} [fence]
  * @property {string} [ticket]
  * @property {string} began
@@ -89,7 +90,8 @@ export function claimOfClosure(closure, selected) {
 export const joinWaits = (waits, isPool) => [...Map.groupBy(waits, ({ ticket }) => ticket).values()].map((rows) => {
   const [first, ...others] = new Set(rows.map(({ lock }) => lock).sort());
   const latest = rows.toSorted((one, other) => other.to - one.to);
-  const locksTitle = isPool ? "waiting jobs" : others.length ? `${lockTitle(first)} and ${others.length} more` : undefined;
+  const several = others.length ? `${lockTitle(first)} and ${others.length} more` : undefined;
+  const locksTitle = isPool ? "waiting jobs" : rows[0].labels ? `pool ${poolTitle(rows[0].labels)}` : several;
   return { ...(latest.find(({ outcome, reason }) => outcome !== "skipped" || reason) ?? latest[0]), locksTitle };
 });
 

@@ -9,7 +9,7 @@ import { count } from "../../format.js";
  */
 
 const SET_ASIDE_REASONS = {
-  "long-lease": "lets others go first until a long booking ends",
+  "long-lease": "later claims go first until a long booking ends",
   "too-few-devices": "too few devices match",
   "frozen-zone": "the zone is frozen",
 };

@@ -28,7 +28,7 @@ export const HoursInput = () => html`<${DurationChoice} title="For" durations=${
 function DurationChoice({ title, durations, format, ...input }) {
   const [value, setValue] = useState(format(durations[1] ?? durations[0] ?? 2 * MINUTE));
   return html`<div class="booking-end">
-    ${durations.length > 0 && html`<div class="field" role="group" aria-labelledby="duration-label"><span id="duration-label">${title}</span>
+    ${durations.length > 1 && html`<div class="field" role="group" aria-labelledby="duration-label"><span id="duration-label">${title}</span>
       <div class="segments">${durations.map((ms) => html`<button type="button" aria-pressed=${value === format(ms)} onClick=${() => setValue(format(ms))}>${span(ms)}</button>`)}</div>
     </div>`}
     <${RequiredInput} ...${input} value=${value} onInput=${(/** @type {{ target: HTMLInputElement }} */ event) => setValue(event.target.value)} />
