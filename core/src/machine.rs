@@ -19,8 +19,7 @@
 //! |---|---|
 //! | `execute` | the dispatch of each command to its rules, its cost, and its dry run |
 //! | `delivery` | deduplication of requests, and whether their clients still wait for the answer |
-//! | `lock` | the rules of locks: grants, wait queues, and one file for each further feature |
-//! | `pool` | claims for any devices with some labels |
+//! | `lock` | the rules of locks: grants, wait queues, pools, and one file for each further feature |
 //! | `session` | the rules of sessions |
 //! | `limit`, `work_queue` | limits and work queues, whose locks the server chooses |
 //! | `access` | the permissions and quotas of users, and the quotas of zones |
@@ -71,7 +70,6 @@ mod expiry;
 mod integrity;
 pub mod limit;
 mod lock;
-mod pool;
 mod session;
 pub mod snapshot;
 pub(crate) mod store;
@@ -252,7 +250,7 @@ pub struct Machine {
     /// The unfinished reviews of taints. Each is in the work list.
     taint_reviews: BTreeMap<ZoneId, lock::taint_review::TaintReview>,
     /// The unfinished sweeps of devices. Each is in the work list.
-    sweeps: BTreeMap<ZoneId, pool::DeviceSweep>,
+    sweeps: BTreeMap<ZoneId, lock::pool::DeviceSweep>,
     items: Items,
     workers: WaitingWorkers,
     searches: SearchBudget,

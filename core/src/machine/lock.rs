@@ -2,8 +2,6 @@
 
 pub(super) mod acquire;
 pub(super) mod adopt;
-pub(super) mod any_of;
-pub(super) mod booking;
 pub(super) mod cancel;
 pub(super) mod claim_locks;
 pub(super) mod claim_plan;
@@ -16,6 +14,7 @@ pub(super) mod lock_delay;
 pub(super) mod lost_grants;
 pub(super) mod metadata;
 pub(super) mod owner;
+pub(super) mod pool;
 pub(super) mod reenter;
 pub(super) mod release;
 pub(super) mod renewal;
@@ -25,4 +24,3 @@ pub(super) mod taint_review;
 pub(super) mod taints;
 pub(super) mod transfer;
 pub(super) mod wait_queue;
-pub(super) mod withdraw;

@@ -13,7 +13,7 @@ use crate::base::limits::CONFIG_HISTORY_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::{Enforcement, PermittedLocks, Verb};
 use crate::machine::Machine;
-use crate::machine::lock::booking::BookingState;
+use crate::machine::delivery::booking::BookingState;
 use crate::machine::store::records::{Ticket, TicketAction};
 use crate::protocol::command::{Command, Operation};
 use alloc::collections::BTreeMap;

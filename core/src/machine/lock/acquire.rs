@@ -1,11 +1,11 @@
 //! Applies a claim for locks: grants it at once, or puts it into the wait queues.
 
-use super::booking::{BookingName, BookingState};
 use super::claim_plan::{ClaimPlan, ClaimPlanInput};
 use super::grant::{ClaimedLock, GrantTerms};
 use crate::base::collections::record_table::Ref;
+use crate::machine::delivery::booking::{BookingName, BookingState};
 use crate::machine::delivery::request_dedup::RequestSource;
-use crate::machine::pool::PoolTerms;
+use crate::machine::lock::pool::PoolTerms;
 use crate::machine::store::records::{Grant, GrantOptions, RequestOutcome, Session, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::{LogPosition, Machine};

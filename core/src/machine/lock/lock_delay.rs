@@ -49,6 +49,10 @@ impl Machine {
             false => ClosureKind::LockDelay,
         };
         let closure = (self.level >= Level::VERSION_0_4).then_some(kind);
+        let grant = self.grants.at(at);
+        if grant.owner().is_some() && self.has_pool_claims(grant.zone) {
+            self.tickets.request_sweep(grant.zone); // its owner may share the devices again
+        }
         self.detach_grant_from_holder(at, events);
         self.grants.update(at, |grant| {
             grant.state = GrantState::Lost { until, closure };

@@ -36,6 +36,17 @@ impl Machine {
         Some(self.describe_grant(at, self.held_lock_set(at), true))
     }
 
+    pub(super) fn is_held_by_owner(
+        &self,
+        zone: ZoneId,
+        user: &[u8],
+        owner: &[u8],
+        key: &[u8],
+    ) -> bool {
+        let find = |owner| self.find_owned_grant(owner, key);
+        !owner.is_empty() && self.owner_named(zone, user, owner).and_then(find).is_some()
+    }
+
     /// Whether the grant with this fence has an owner.
     pub(crate) fn has_owner(&self, zone: ZoneId, fence: Fence) -> bool {
         let found = self.grant_by_fence(zone, fence);

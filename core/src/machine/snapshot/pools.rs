@@ -7,9 +7,10 @@ use crate::base::limits::{
     COMMAND_BYTES_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX, SELECTOR_BYTES_MAX,
 };
 use crate::machine::Machine;
-use crate::machine::lock::booking::{BookingName, BookingState};
-use crate::machine::pool::{DeviceSweep, PoolClass, PoolTerms};
+use crate::machine::delivery::booking::{BookingName, BookingState};
+use crate::machine::lock::pool::{DeviceSweep, PoolClass, PoolTerms};
 use crate::machine::store::records::DeferredTask;
+use crate::protocol::command::Mode;
 use crate::protocol::pool::Pool;
 use crate::protocol::selector::Selector;
 use crate::protocol::tags::Tags;
@@ -39,6 +40,9 @@ pub(super) fn write_pool_terms(to: &mut StateWriter<'_>, terms: Option<&PoolTerm
     to.u8(class.count);
     to.u8(class.priority);
     to.u8(*first_choice);
+    if class.mode != Mode::Exclusive {
+        to.string(&class.owner);
+    }
 }
 
 pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<Box<PoolTerms>>> {
@@ -50,7 +54,8 @@ pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<B
     let Some(labels) = read_selector(from)? else {
         return from.invalid_value_error(0, "the labels of a pool", 0);
     };
-    let class = PoolClass {
+    let mut class = PoolClass {
+        owner: Box::default(),
         pool: Pool {
             prefix,
             selector,
@@ -62,9 +67,13 @@ pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<B
         count: from.u8()?,
         priority: read_priority(from)?,
     };
+    let first_choice = from.u8()?;
+    if class.mode != Mode::Exclusive {
+        class.owner = from.string(OWNER_BYTES_MAX)?.into();
+    }
     Ok(Some(Box::new(PoolTerms {
         class,
-        first_choice: from.u8()?,
+        first_choice,
     })))
 }
 

@@ -3,7 +3,7 @@
 use crate::base::collections::record_table::{Ref, Table};
 use crate::base::collections::sorted_index::{IndexPosition, SortedIndex};
 use crate::base::ids::ZoneId;
-use crate::machine::pool::PoolClass;
+use crate::machine::lock::pool::PoolClass;
 use crate::machine::store::records::Ticket;
 use crate::machine::store::wait_queue_order::QueueKey;
 use alloc::collections::BTreeMap;

@@ -254,3 +254,32 @@ fn neither_a_sweeps_entry_nor_a_release_grows_with_the_pool() {
         assert!(large < 2 * small, "{small} {large}");
     }
 }
+
+#[test]
+fn a_reader_waits_instead_of_getting_a_device_that_its_owner_shares() {
+    let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+    let fence = world.take_for_a_month("d/1");
+    let reader = |name| {
+        changed(any_phones(&[name], 1), |it| {
+            it.parts = parts(&[(name, Shared)]);
+            it.owner = Some("bob".into());
+        })
+    };
+    world.granted(NONE, reader("d/2"));
+    let ticket = world.queued(NONE, reader("d/1")).0;
+    world.restart();
+    assert_eq!(world.offers_after(release("d/1", fence)), [ticket]);
+}
+
+#[test]
+fn an_owner_beyond_its_users_quota_is_told_of_the_quota() {
+    let mut world = World::with_phones(&["d/1", "d/2"], &[]);
+    world.configure(Change::Allow(rule("ann", "d/*", 1)));
+    let book = || {
+        changed(any_phones(&["d/1", "d/2"], 1), |it| {
+            it.owner = Some("bob".into())
+        })
+    };
+    world.granted(NONE, book());
+    assert!(matches!(world.refusal_of(book()), Refusal::UserFull(_)));
+}

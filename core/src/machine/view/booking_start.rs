@@ -51,6 +51,12 @@ impl Machine {
         let mut bookings = BTreeMap::new();
         for (index, claimed) in self.claimed_locks(ticket).enumerate() {
             let lock = self.locks.at(claimed.lock);
+            if self
+                .keeper_of(claimed.lock)
+                .is_some_and(|it| !it.is_detached())
+            {
+                return None; // a job keeps it for an unknown time
+            }
             free_in.push(self.ms_until_free(lock, now));
             let waiters = self
                 .waiters_of_lock(lock)

@@ -134,7 +134,7 @@ impl Machine {
     }
 
     /// The claim for a pool that keeps a free device until it has enough.
-    fn keeper_of(&self, at: Ref<Lock>) -> Option<&Ticket> {
+    pub(super) fn keeper_of(&self, at: Ref<Lock>) -> Option<&Ticket> {
         let lock = Some(self.locks.at(at)).filter(|it| it.holders.is_none())?;
         let (first, _) = self.waiters_of_lock(lock).next()?;
         (!first.offered && self.pool_claim_as_blocker(at).is_some()).then_some(first)

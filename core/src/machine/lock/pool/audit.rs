@@ -32,7 +32,7 @@ impl Machine {
         let zones = self
             .zones
             .keys()
-            .filter(|it| self.has_pool_claims(**it) && !self.deferred.has_work_in(**it));
+            .filter(|it| self.has_pool_claims(**it) && !self.has_expiry_backlog_in(**it));
         for device in zones.flat_map(|zone| self.metadata.devices_from(*zone, Unbounded)) {
             let lock = self.locks.find(device.zone, &device.key);
             let next = self.next_pool_claim(device).filter(|at| {

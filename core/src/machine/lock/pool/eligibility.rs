@@ -62,6 +62,7 @@ impl Machine {
     ) -> bool {
         class.pool.contains(&device.key, &device.labels)
             && device.key.len() * usize::from(class.count) <= KEY_BYTES_MAX
+            && !self.is_held_by_owner(device.zone, &class.user, &class.owner, &device.key)
             && self.may_lock(device.zone, &class.user, &device.key)
             && self
                 .user_allowance(device.zone, &class.user)

@@ -34,7 +34,10 @@ impl Machine {
         let classes = self.tickets.classes();
         let has_room = classes.count_in(zone) < self.limits.selectors
             || classes.members(zone, &class).is_some();
-        let can_queue = has_room && self.narrow_any_of_claim(zone, &command.principal, &claim).is_ok();
+        let can_queue = has_room
+            && self
+                .narrow_any_of_claim(zone, &command.principal, &claim)
+                .is_ok();
         if claim.wait_ms > 0 && can_queue {
             return Ok(claim);
         }

@@ -12,11 +12,11 @@
 //! The client names the lock to begin with, because the log draws no random numbers. Permits cannot
 //! be claimed in this way, since a lock with another capacity would end the whole claim.
 
-use super::grant::ClaimedLock;
 use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::machine::Machine;
+use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::records::{Grant, Lock, QueueEntry, Ticket, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::view::history::explanation::Explanation;
@@ -42,7 +42,7 @@ impl Ticket {
             .is_some_and(|it| it.any || it.any_count.is_some())
     }
 
-    pub(super) fn set_any_of_claim(&mut self, is_any_of: bool) {
+    pub(in crate::machine) fn set_any_of_claim(&mut self, is_any_of: bool) {
         if let TicketAction::Acquire(options) = &mut self.action {
             options.any = is_any_of;
         }
@@ -130,7 +130,7 @@ impl Machine {
 
     /// The locks that a waiting claim for any would get, if enough are free. If a grant is `transferred`
     /// to it, they begin with the locks of that grant, and there must be one.
-    pub(super) fn choose_locks(
+    pub(in crate::machine) fn choose_locks(
         &self,
         ticket: &Ticket,
         transferred: Option<Ref<Grant>>,
@@ -163,7 +163,11 @@ impl Machine {
 
     /// Lets a claim for any wait only for the locks that it gets. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(super) fn narrow_ticket(&mut self, at: Ref<Ticket>, transferred: Option<Ref<Grant>>) {
+    pub(in crate::machine) fn narrow_ticket(
+        &mut self,
+        at: Ref<Ticket>,
+        transferred: Option<Ref<Grant>>,
+    ) {
         let ticket = self.tickets.at(at);
         if !ticket.is_any_of_claim() {
             return;
@@ -229,7 +233,7 @@ impl Machine {
 
     /// Adds a claim for any to the queues of more locks, and returns whether there was one. It drops locks
     /// that are shared in another way by then, and those for which the zone has no room.
-    pub(super) fn join_queues(&mut self, at: Ref<Ticket>, parts: Vec<Part>) -> bool {
+    pub(in crate::machine) fn join_queues(&mut self, at: Ref<Ticket>, parts: Vec<Part>) -> bool {
         self.join_queues_while(at, parts, Self::has_room_for_entry)
     }
 
