@@ -163,8 +163,7 @@ impl Server {
         let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
-        let dialer = security.dialer();
-        spawn_member_discovery(settings, dialer, finder, &sender, host.status(), is_new);
+        spawn_member_discovery(settings, &security, finder, &sender, host.status(), is_new);
         report.on_listening();
         Ok(Self {
             host,
@@ -364,12 +363,13 @@ fn build_metrics(sender: &NodeSender, certs: &OperatorCerts) -> (Registry, Metri
 /// has run before also asks there for a cluster that replaces its own.
 fn spawn_member_discovery(
     settings: &Settings,
-    dialer: Dialer,
+    tls: &ServerTls,
     finder: DiscoveryHandle,
     node: &NodeSender,
     status: watch::Receiver<Status>,
     is_new: bool,
 ) {
+    let dialer = tls.dialer();
     if let ClusterSource::Join(Join { addresses, proof }) = &settings.origin {
         // The founders of a group have joined at its home, which is another cluster.
         let home = members_file::load_config(&settings.data).filter(|it| it.directory().is_home());

@@ -131,14 +131,8 @@ impl Run {
     }
 
     fn step(&mut self, step: &Step) {
-        let nth = |number: usize| {
-            self.lab
-                .claims
-                .iter()
-                .cycle()
-                .nth(number)
-                .map(|it| it.ticket)
-        };
+        let tickets = self.lab.claims.iter().map(|it| it.ticket);
+        let nth = |number: usize| tickets.cycle().nth(number);
         match *step {
             Step::Claim(ref new) => self.claim(new),
             Step::Release(device) => {

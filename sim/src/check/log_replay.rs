@@ -492,6 +492,7 @@ impl LogReplay {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "one arm for each answer")]
     fn on_answered(
         &mut self,
         case: &AnsweredCommand<'_>,

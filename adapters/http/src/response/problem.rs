@@ -231,9 +231,7 @@ impl Problem {
     /// The log refused the request at `slot`. `position` is the last known one in the queue.
     pub(crate) fn from_refusal(refusal: Refusal, position: Option<u64>, slot: Slot) -> Self {
         let code = codes::of_refusal(&refusal);
-        let text = RefusalText::of(refusal.clone());
-        let mut document = ProblemDetails::new(code, text.detail);
-        document.kept_for = text.kept_for;
+        let mut document = ProblemDetails::new(code, String::new());
         document.slot = Some(slot);
         document.opens_in_ms = refusal.retry_after_ms();
         match &refusal {
@@ -246,6 +244,9 @@ impl Problem {
         if let Refusal::Held { .. } | Refusal::WaitTimeout { .. } = refusal {
             document.position = position;
         }
+        let text = RefusalText::of(refusal);
+        document.detail = escape_control_chars(text.detail.into());
+        document.kept_for = text.kept_for;
         document.holders = Vec::from_iter(text.holders.into_iter().map(BlockingHolder::new));
         Self::Error(document)
     }

@@ -174,6 +174,7 @@ fn granted() -> Vec<(&'static str, Response)> {
     ]
 }
 
+#[expect(clippy::too_many_lines, reason = "one row for each answer")]
 fn successes() -> Vec<(&'static str, Response)> {
     let (key, fence) = (grant().key().clone(), Fence::new(17));
     let servers = Reply::Servers {

@@ -1,5 +1,7 @@
 //! What the users of a lab do.
 
+#![expect(clippy::disallowed_types, reason = "proptest's choices are shared")]
+
 use super::oracle::{DEVICE_COUNT, LABELS, SELECTORS, Wanted};
 use proptest::prelude::*;
 use proptest::sample::subsequence;
