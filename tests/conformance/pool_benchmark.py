@@ -91,7 +91,11 @@ async def populate(cluster: Cluster, devices: int, values: int) -> list[str]:
 
 async def order_of_arrival(cluster: Cluster, count: int) -> list[str]:
     async def look() -> list[Json] | None:
-        rows: list[Json] = (await cluster.ask(f"GET /v1/tickets?limit={PAGE_MAX}"))["tickets"]
+        page = await cluster.ask(f"GET /v1/tickets?limit={PAGE_MAX}")
+        rows: list[Json] = page["tickets"]
+        while cursor := page.get("cursor"):
+            page = await cluster.ask(f"GET /v1/tickets?limit={PAGE_MAX}&cursor={cursor}")
+            rows += page["tickets"]
         return rows if len(rows) == count else None
 
     try:

@@ -256,13 +256,19 @@ impl Machine {
             if self.locks.try_at(lock_at).is_none() {
                 continue;
             }
+            let marked_count = self.marked_locks.len();
             let cost = self.dispatch_device(lock_at, events);
             if let Some(queue) = self.locks.at(lock_at).queue {
                 self.serve_queue(queue, dead_are_free, events);
             }
             self.spend_lock_budget(cost);
             self.searches.is_resumed = false;
-            if self.workers.is_empty() {
+            if self.marked_locks.len() > marked_count
+                && self.has_pool_claims(self.locks.at(lock_at).zone)
+            {
+                // Its last claim may have left, and without its record it would find no other one.
+                self.marked_locks.push_back(lock_at);
+            } else if self.workers.is_empty() {
                 self.locks.remove_if_unused(lock_at, &mut self.queues);
             } else {
                 self.prune_lock_and_mark_workers(lock_at);

@@ -283,3 +283,12 @@ fn an_owner_beyond_its_users_quota_is_told_of_the_quota() {
     world.granted(NONE, book());
     assert!(matches!(world.refusal_of(book()), Refusal::UserFull(_)));
 }
+
+#[test]
+fn a_device_whose_only_waiter_takes_another_goes_to_the_next_claim() {
+    let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+    let fence = world.granted(NONE, any_phones(&["d/1", "d/2"], 2)).fence;
+    let first = changed(any_phones(&["d/1", "d/2"], 1), |it| it.any = Some(1));
+    let tickets = [first, any_phones(&["d/2"], 1)].map(|it| world.queued(NONE, it).0);
+    assert_eq!(world.offers_after(release("d/1", fence)), tickets);
+}
