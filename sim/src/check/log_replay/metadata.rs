@@ -116,7 +116,7 @@ impl LogReplay {
             }
             (Refusal::Tainted { .. }, Operation::Transfer { to, .. }) => {
                 marks.hit(Mark::TransferTainted);
-                self.is_ticket_tainted(*to)
+                self.is_ticket_tainted(*to) || self.may_have_joined_tainted_device(*to)
             }
             (Refusal::Invalid { .. }, Operation::Write(write)) => {
                 marks.hit(Mark::PrefixWriteRefused);

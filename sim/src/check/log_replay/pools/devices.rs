@@ -195,6 +195,21 @@ impl LogReplay {
         Some(demand)
     }
 
+    /// A claim with a selector also waits for devices that it did not name.
+    pub(in crate::check::log_replay) fn may_have_joined_tainted_device(
+        &self,
+        ticket: TicketId,
+    ) -> bool {
+        let claim = self.tickets.get(&ticket).and_then(PendingClaim::acquire);
+        claim.is_some_and(|it| {
+            it.pool.is_some()
+                && self
+                    .pool
+                    .keys()
+                    .any(|key| !self.taints.admit(ZONE, key, &it.tolerates))
+        })
+    }
+
     /// `None` if the claim has no selector.
     fn usable_devices(&self, claim: &PendingClaim) -> Option<BTreeSet<Key>> {
         let tolerated = &claim.acquire()?.tolerates;

@@ -63,6 +63,11 @@ impl PoolLedger {
         matching.map(|(key, _)| key)
     }
 
+    /// The locks whose labels were ever edited.
+    pub(super) fn keys(&self) -> impl Iterator<Item = &Key> {
+        self.0.keys()
+    }
+
     /// Returns the old labels.
     pub(in crate::check::log_replay) fn replace_labels(
         &mut self,
