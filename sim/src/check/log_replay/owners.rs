@@ -91,15 +91,18 @@ impl LogReplay {
         fences.iter().copied().filter(is_owned).collect()
     }
 
+    pub(super) fn is_held_by_owner(&self, command: &Command, key: &Key) -> bool {
+        Owner::of_claim(command).is_some_and(|owner| {
+            let holders = self.locks.holders(command.zone, key);
+            holders
+                .iter()
+                .any(|it| self.owners.is_owned_by(*it, &owner))
+        })
+    }
+
     /// The locks of a claim for any that its owner does not hold. Other commands have none.
     pub(super) fn unowned_candidates(&self, command: &Command) -> Vec<Part> {
-        let owner = Owner::of_claim(command);
-        let is_unowned = |part: &&Part| {
-            owner.as_ref().is_none_or(|owner| {
-                let holders = self.locks.holders(command.zone, &part.key);
-                !holders.iter().any(|it| self.owners.is_owned_by(*it, owner))
-            })
-        };
+        let is_unowned = |part: &&Part| !self.is_held_by_owner(command, &part.key);
         match &command.operation {
             Operation::Acquire(claim) if claim.any.is_some() => {
                 claim.parts.iter().filter(is_unowned).cloned().collect()

@@ -161,6 +161,11 @@ impl LogReplay {
         let is_plain = |key: &&Key| !self.locks.has_had_permits(ZONE, key);
         if let Some(usable) = self.usable_devices(claim) {
             let wanted = claim.wanted_count();
+            // A reader does not count on a device that its owner holds.
+            let is_reader = claim.parts.first().mode != Mode::Exclusive;
+            let is_plain = |key: &&Key| {
+                is_plain(key) && !(is_reader && self.is_held_by_owner(&claim.command, key))
+            };
             let is_short =
                 |key: &&Key| wanted == 1 || !self.locks.has_long_lease(ZONE, key, claim.arrived);
             let is_set_aside = usable.iter().filter(is_short).count() < wanted;
