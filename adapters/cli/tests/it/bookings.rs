@@ -150,3 +150,11 @@ fn an_operator_learns_of_bookings_that_stay_or_would_be_cancelled() {
     follow_advice(&service, &warning, "");
     service.run_line("acquire a --zone lab");
 }
+
+#[test]
+fn a_job_that_keeps_a_device_is_told_of_the_holder_of_the_other() {
+    let service = lab(&["a", "b"]);
+    service.run_line("acquire a --ttl 1h");
+    start(&service, "tenure lock --labels os=14 --count 2 -- true")
+        .line_with("waiting for 2 locks of the pool, held by");
+}

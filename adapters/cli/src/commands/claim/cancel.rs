@@ -74,7 +74,7 @@ async fn cancel_booking(
         Some(_) => "Cancelled.",
         None => {
             eprintln!(
-                "tenure: warning: this owner of your user has no booking with --when-free for this lock or pool; `tenure queue` lists those that wait"
+                "tenure: warning: this owner of your user has no booking with --when-free for this lock or pool; `tenure queue` lists those that wait, and `tenure release NAME --owner OWNER` ends one that has begun"
             );
             "Nothing to cancel."
         }

@@ -58,7 +58,8 @@ pub(crate) async fn print_holder_while_waiting(
     {
         let holders = describe_blockers(client, &no.by, None).await;
         eprintln!("tenure: waiting for a permit: {}{holders}", no.text);
-    } else if let (_, Some(earlier)) = split_kept_for(&by) {
+    } else if let ([], Some(earlier)) = split_kept_for(&by) {
+        // Beside a holder, that claim may be this one.
         eprintln!("tenure: waiting, because {}", describe_kept_for(earlier));
     } else if let Some(by) = by.first() {
         let subject = match (&*claim.names, &*claim.and, &claim.limits) {
