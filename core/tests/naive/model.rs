@@ -284,11 +284,23 @@ impl Model {
         for zone in &mut self.zones {
             zone.serve(now, &self.limits, &first, &mut emitted);
         }
-        for command in others {
+        let mut others = others.peekable();
+        while let Some(command) = others.next() {
+            // A new deadline of an offer has its queues served after the answer.
+            let moves_deadline = matches!(
+                command.operation,
+                Operation::ExtendOffer { .. } | Operation::ExpireOffer { .. }
+            );
+            let later = moves_deadline.then(|| seen.until(others.peek().map(|it| it.command_id)));
             let seen = seen.until(Some(command.command_id));
             self.on_command(command, now, &seen, &mut emitted);
             for zone in &mut self.zones {
-                zone.serve(now, &self.limits, &seen, &mut emitted);
+                zone.serve(
+                    now,
+                    &self.limits,
+                    later.as_ref().unwrap_or(&seen),
+                    &mut emitted,
+                );
             }
         }
         emitted

@@ -5,8 +5,8 @@ use crate::strategy::{INVALID_KINDS, INVALID_SHARING_KINDS, Sender};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, SessionId};
 use tenure_core::base::limits::{
-    FIXED_MS_MAX, GRACE_MS_MIN, LEASE_MS_MAX, LOCK_DELAY_MS_MAX, PERMITS_MAX, PRIORITY_MAX,
-    TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
+    FIXED_MS_MAX, GRACE_MS_MIN, LEASE_MS_MAX, LOCK_DELAY_MS_MAX, NOTICE_MS_MAX, PERMITS_MAX,
+    PRIORITY_MAX, TTL_MS_MAX, TTL_MS_MIN, VALUE_BYTES_MAX, WAIT_MS_MAX,
 };
 use tenure_core::protocol::command::{
     Acquire, Command, Convert, Force, Lifetime, Mode, Operation, Write,
@@ -92,7 +92,7 @@ fn invalid_operation(key: Key, kind: u8) -> Operation {
     };
     match kind - CLAIMS {
         0 => force(key, "", None),
-        1 => force(key, "it hangs", Some(WAIT_MS_MAX + 1)),
+        1 => force(key, "it hangs", Some(NOTICE_MS_MAX + 1)),
         2 => Operation::Convert(Convert {
             fence,
             parts: permits(key, 4, 3),
