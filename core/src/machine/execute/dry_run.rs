@@ -186,6 +186,10 @@ impl Machine {
             let last = self.queue_predecessor(queue_key, *claimed);
             last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)
         });
-        position_from_counts_ahead(before, any)
+        let position = position_from_counts_ahead(before, any);
+        match claimed {
+            [only] if !any => 1 + self.count_claims_ahead(only.lock, queue_key, position - 1),
+            _ => position,
+        }
     }
 }

@@ -88,7 +88,14 @@ impl Machine {
         let in_class = ticket
             .pool_class()
             .map(|it| self.position_in_class(ticket.zone, it, ticket.queue_key_when_connected()));
-        position.max(in_class.unwrap_or(0))
+        let mut locks = self.claimed_locks(ticket);
+        match locks
+            .next()
+            .filter(|_| in_class.is_none() && locks.next().is_none())
+        {
+            Some(only) => 1 + self.count_claims_ahead(only.lock, ticket.queue_key(), position - 1),
+            None => position.max(in_class.unwrap_or(0)),
+        }
     }
 
     /// The answer to a claim that waits.

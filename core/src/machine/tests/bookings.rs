@@ -186,3 +186,39 @@ fn it_needs_an_owner_an_end_a_wait_and_one_target() {
         ));
     }
 }
+
+#[test]
+fn its_position_counts_earlier_claims_for_a_pool_whether_or_not_they_name_its_device() {
+    for candidate in ["d/1", "d/2"] {
+        let mut world = World::with_phones(&["d/1", "d/2"], &["d/*"]);
+        world.take_for_a_month("d/1");
+        world.take_for_a_month("d/2");
+        world.queued(NONE, any_phones(&[candidate], 1));
+        world.queued(NONE, acquire("d/1", Exclusive, LEASE, 1000));
+        let Answer::BookingQueued { ticket, .. } = world.execute(key(1), booking(false)) else {
+            panic!("the device is taken");
+        };
+        world.queued(NONE, any_phones(&[candidate], 1));
+        let view = world
+            .machine
+            .blocked_view(ZoneId::new(0), ticket, world.machine.stamp())
+            .unwrap();
+        assert_eq!(view.claim.position, 3);
+        assert_eq!(view.earliest_start_ms.is_some(), candidate == "d/1");
+    }
+}
+
+#[test]
+fn its_start_is_unknown_while_a_job_keeps_its_device_idle() {
+    let mut world = World::with_phones(&["d/1", "d/2"], &["d/*"]);
+    world.granted(NONE, lease("d/2"));
+    world.settle_after(any_phones(&["d/1", "d/2"], 2));
+    let Answer::BookingQueued { ticket, .. } = world.execute(key(1), booking(false)) else {
+        panic!("the device is kept");
+    };
+    let view = world
+        .machine
+        .blocked_view(ZoneId::new(0), ticket, world.machine.stamp())
+        .unwrap();
+    assert_eq!(view.earliest_start_ms, None);
+}

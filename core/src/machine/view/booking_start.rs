@@ -39,6 +39,9 @@ impl Machine {
             .entries_of(ticket)
             .map(|(at, _)| 1 + u64::from(self.queues.rank(at)))
             .sum();
+        if self.ticket_queue_position(ticket) > count {
+            return None; // earlier claims for a pool are not in these queues
+        }
         usize::try_from(count)
             .ok()
             .filter(|it| *it <= ENTRIES_READ_MAX)

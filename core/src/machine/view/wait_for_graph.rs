@@ -55,7 +55,7 @@ pub struct BlockedView {
     pub kept_locks: Vec<Key>,
     /// The name of an earlier claim that keeps one of its locks idle in that way.
     pub kept_for: Option<Bytes>,
-    /// The queue entries that were read for `earliest_start_ms`.
+    /// The queue entries and terms of pools that were read for the position and `earliest_start_ms`.
     pub(crate) entries_read: usize,
 }
 
@@ -129,7 +129,7 @@ impl Machine {
             kept_for: others
                 .first()
                 .map(|(_, keeper)| Bytes::copy_from_slice(self.waiter_name(keeper))),
-            entries_read: self.booking_start_cost(ticket).unwrap_or(0),
+            entries_read: self.booking_start_cost(ticket).unwrap_or(0) + self.pool_term_count(zone),
         })
     }
 

@@ -6,16 +6,19 @@
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::KEY_BYTES_MAX;
-use crate::machine::Machine;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{Lock, LockMetadata, Ticket};
 use crate::machine::store::wait_queue_order::QueueKey;
+use crate::machine::{Machine, len_to_u64};
 use crate::protocol::answer::{Blocker, Event};
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;
 use alloc::vec::Vec;
+
+/// Behind more claims by name, the position for a device may be too low.
+const WAITERS_READ_MAX: usize = 64;
 
 /// What a candidate is worth to its claim, the least first.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
@@ -76,6 +79,35 @@ impl Machine {
             .device_in_demand(zone, key)
             .and_then(|it| self.next_pool_claim(it));
         next.is_some_and(|at| self.tickets.at(at).queue_key_when_connected() < turn)
+    }
+
+    /// How many claims come before `turn` for a lock, if `queued` of them are in its queue. Claims for a
+    /// large pool join that queue only when the device is free.
+    pub(in crate::machine) fn count_claims_ahead(
+        &self,
+        at: Ref<Lock>,
+        turn: QueueKey,
+        queued: u64,
+    ) -> u64 {
+        let lock = self.locks.at(at);
+        let Some(device) = self.device_in_demand(lock.zone, &lock.key) else {
+            return queued;
+        };
+        let classes = self
+            .tickets
+            .classes()
+            .in_zone(lock.zone)
+            .filter(|(_, members)| {
+                let first = members.first().map(|it| self.tickets.at(it));
+                first.is_some_and(|it| !it.is_set_aside() && self.can_use_device(it, device))
+            });
+        let in_classes: usize = classes
+            .map(|(_, it)| it.count_before(turn, &self.tickets))
+            .sum();
+        let waiters = self.waiters_of_lock(lock).take(WAITERS_READ_MAX);
+        let others = waiters
+            .filter(|(it, _)| it.queue_key() < turn && (it.offered || it.pool_class().is_none()));
+        queued.max(len_to_u64(in_classes + others.count()))
     }
 
     /// The claim for a pool that keeps a lock idle, as refusals show it.
