@@ -3,6 +3,7 @@
 use super::key::{KeyKind, has_reserved_pairs};
 use super::selector::Selector;
 use crate::base::feature_level::Level;
+use crate::base::hash::hash64_seeded;
 use bytes::Bytes;
 use core::fmt;
 
@@ -52,6 +53,15 @@ impl Pool {
             selector.as_bytes(),
             self.labels.as_str().as_bytes(),
         ]
+    }
+
+    /// A hash that does not depend on how the selectors are written.
+    pub(crate) fn condition_hash(&self) -> u64 {
+        let selector = self.selector.as_ref().map_or(0, Selector::condition_hash);
+        hash64_seeded(
+            hash64_seeded(selector, &self.prefix),
+            &self.labels.condition_hash().to_le_bytes(),
+        )
     }
 
     pub(crate) fn term_count(&self) -> usize {

@@ -40,6 +40,7 @@ use core::cmp::Ordering;
 use core::fmt;
 use version::Version;
 
+mod condition_hash;
 mod normalize;
 pub(crate) mod parse;
 mod version;

@@ -7,7 +7,7 @@
 //! name, and a cancellation finds whichever of the two exists, but no other grant of the owner.
 
 use crate::base::feature_level::Level;
-use crate::base::hash::hash64_seeded;
+use crate::base::hash::hash64;
 use crate::base::ids::{Fence, RequestId, ZoneId};
 use crate::config::{Rights, delegating_service_of};
 use crate::machine::Machine;
@@ -43,14 +43,13 @@ impl BookingName {
     /// The booking that a command makes or cancels.
     pub(in crate::machine) fn of(command: &Command) -> Option<Self> {
         let name = |owner: &[u8], key: Option<&Key>, pool: Option<&Pool>| {
-            let texts = pool
-                .map(Pool::texts)
-                .or_else(|| Some([key?.as_bytes(), &[], &[]]))?;
             Some(Self {
                 zone: command.zone,
                 user: Box::from(&*command.principal),
                 owner: owner.into(),
-                target: texts.into_iter().fold(0, hash64_seeded),
+                target: pool
+                    .map(Pool::condition_hash)
+                    .or_else(|| Some(hash64(key?.as_bytes())))?,
             })
         };
         if let Operation::CancelBooking { owner, key, pool } = &command.operation {

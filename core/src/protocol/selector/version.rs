@@ -1,5 +1,6 @@
 //! Compares values as versions: 9 < 13 = 13.0 < 13.2 < 13.10.
 
+use crate::base::hash::hash64_seeded;
 use crate::base::lock_name_pairs::{RawPair, value_width};
 use crate::protocol::key::Value;
 use alloc::boxed::Box;
@@ -16,6 +17,12 @@ pub(super) struct Version(Box<[u64]>);
 impl Version {
     pub(super) fn parse(text: &str) -> Option<Self> {
         parse_numbers(text).map(|numbers| Self(numbers.collect()))
+    }
+
+    /// Equal versions have the same hash.
+    pub(super) fn hash_seeded(&self, seed: u64) -> u64 {
+        let numbers = self.0.iter().rev().skip_while(|it| **it == 0);
+        numbers.fold(seed, |hash, it| hash64_seeded(hash, &it.to_le_bytes()))
     }
 
     /// How the value of a pair compares with this version. `None` unless it is an integer, or the

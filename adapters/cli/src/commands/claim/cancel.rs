@@ -9,6 +9,7 @@ use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line};
 use clap::Args;
 use tenure_client::{CancelledBooking, Client, ClientRequest, Selector, TicketId};
+use tenure_core::wire::codes;
 
 /// The arguments of `cancel`.
 #[derive(Debug, Args)]
@@ -51,7 +52,13 @@ pub(crate) async fn cancel_waiting_claim(cancel: &CancelArgs) -> Result<(), Exit
         )
         .await;
     }
-    client.cancel(ticket).await?;
+    client.cancel(ticket).await.map_err(|error| {
+        let mut exit = Exit::from(error);
+        if exit.refusal == Some(codes::NO_SUCH_TICKET) {
+            exit.message += ". If it was a booking that has begun, end it with `tenure release NAME --owner OWNER`";
+        }
+        exit
+    })?;
     print_line("Cancelled.")
 }
 
