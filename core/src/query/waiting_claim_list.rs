@@ -8,6 +8,7 @@ use super::{
 use crate::base::ids::TicketId;
 use crate::base::limits::PAGE_MAX;
 use crate::machine::ReadBudget;
+use crate::protocol::lock_set::LockSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -40,7 +41,8 @@ pub struct TicketPage {
 
 impl QueryReader<'_> {
     /// Continues to list the waiting claims that `query` selects, at most its limit and `PAGE_MAX`. A
-    /// claim is left out if the reader may not see all of its locks.
+    /// claim is left out if the reader may not see all of its locks. A booking is listed without the hidden
+    /// ones, since its own user may have lost the permission for some.
     pub(crate) fn poll_waiting_claims(
         self,
         query: &TicketQuery,
@@ -95,15 +97,20 @@ impl<'a> RowSource for TicketRows<'a> {
     }
 
     fn is_selected(&mut self, id: &TicketId, budget: &mut ReadBudget) -> Poll<bool> {
-        let (reader, selector) = (self.reader, self.query.selector.as_ref());
+        let reader = self.reader;
+        let selector = self.query.selector.as_ref();
         let keys = reader.machine.lock_keys_of_ticket(reader.zone, *id);
-        let (mut is_meant, mut is_seen) = (false, true);
+        let mut is_selected = false;
         for key in keys.into_iter().flatten() {
             budget.charge_byte_scans(key, 1 + selector_term_count(selector));
-            is_meant = is_meant || matches_prefix_and_selector(key, &self.query.prefix, selector);
-            is_seen = is_seen && reader.is_lock_visible(key, budget);
+            if reader.is_lock_visible(key, budget) {
+                is_selected =
+                    is_selected || matches_prefix_and_selector(key, &self.query.prefix, selector);
+            } else if !reader.machine.is_waiting_booking(reader.zone, *id) {
+                return Poll::Ready(false);
+            }
         }
-        Poll::Ready(is_meant && is_seen)
+        Poll::Ready(is_selected)
     }
 
     fn view(&self, id: &TicketId) -> Option<BlockedView> {
@@ -114,6 +121,17 @@ impl<'a> RowSource for TicketRows<'a> {
             .retain(|by| reader.visible.contains(by.key.as_bytes()));
         view.tainted_locks
             .retain(|key| reader.visible.contains(key.as_bytes()));
+        if view.is_detached {
+            let parts = view
+                .claim
+                .parts
+                .iter()
+                .filter(|it| reader.visible.contains(it.key.as_bytes()));
+            let parts = LockSet::new(parts.cloned().collect()).ok()?;
+            view.kept_locks.retain(|key| parts.of(key).is_some());
+            view.kept_for.take_if(|_| parts != view.claim.parts);
+            view.claim.parts = parts;
+        }
         Some(view)
     }
 

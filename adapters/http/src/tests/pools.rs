@@ -243,3 +243,25 @@ fn a_negation_finds_only_devices() {
         assert_eq!(take(1).await.str("lock"), "dev/0001");
     });
 }
+
+#[test]
+fn a_booking_is_listed_with_the_devices_that_the_reader_may_see() {
+    test(async {
+        let world = World::with_pool(2).await;
+        for _ in 0..2 {
+            world.post_ok(&claim("first")).await;
+        }
+        let booking = claim("first") + "&owner=bob&detached=true";
+        assert_eq!(
+            world.request(Method::POST, &booking, &[], "").await.status,
+            202
+        );
+        let reader = add(&world, "lab", "lock dev/0001").await;
+        let listed = world
+            .request(Method::GET, "/v1/tickets", &[&reader], "")
+            .await
+            .json();
+        assert_eq!(listed["tickets"][0]["locks"], json!(["dev/0001"]));
+        assert!(!listed.to_string().contains("dev/0000"), "{listed}");
+    });
+}

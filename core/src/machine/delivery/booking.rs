@@ -8,7 +8,7 @@
 
 use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
-use crate::base::ids::{Fence, RequestId, ZoneId};
+use crate::base::ids::{Fence, RequestId, TicketId, ZoneId};
 use crate::config::{Rights, delegating_service_of};
 use crate::machine::Machine;
 use crate::machine::store::records::{RequestOutcome, Ticket};
@@ -79,6 +79,10 @@ impl Ticket {
 }
 
 impl Machine {
+    pub(crate) fn is_waiting_booking(&self, zone: ZoneId, id: TicketId) -> bool {
+        self.tickets.get(zone, &id).is_some_and(Ticket::is_detached)
+    }
+
     /// Refuses a detached claim whose owner has one waiting for the same target.
     pub(in crate::machine) fn check_booking_is_new(
         &self,
