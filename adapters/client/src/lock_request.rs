@@ -127,28 +127,23 @@ impl LockRequest {
     }
 
     async fn find_candidates(&mut self) -> Result<(), Error> {
-        let mut tainted = Vec::new();
+        let mut found = pools::Candidates::default();
         if let Some(labels) = self.pool.clone() {
             // A server would skip the alternatives that are not in the pool.
             if self.alternatives.is_empty() {
                 self.sent_pool = Pool::with_labels(labels.clone()).map(Box::new);
             }
             let tolerates = self.tolerates.clone();
-            let found = self
+            found = self
                 .client
                 .find_pool_locks(labels, tolerates, self.count, self.pick)
                 .await?;
-            let mut keys = found.keys.into_iter().map(Ok);
+            let mut keys = found.keys.drain(..).map(Ok);
             self.key = keys.next().ok_or(Error::Confused)?;
             self.alternatives.extend(keys);
-            tainted = found.tainted;
         }
         let locks = self.lock_set()?;
-        self.first_index = Some(
-            self.pick
-                .first_index(&self.client, &locks, &tainted)
-                .await?,
-        );
+        self.first_index = Some(self.pick.first_index(&self.client, &locks, found).await?);
         Ok(())
     }
 

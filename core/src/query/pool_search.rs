@@ -42,6 +42,8 @@ pub struct PoolSearch {
     pub tolerates: Tags,
     /// Whether the claim takes the first free lock by name. Half of the answer is then for those.
     pub prefers_first: bool,
+    /// For a round robin: "first" counts from the lock after this one.
+    pub after: Option<Key>,
     /// A random number.
     pub seed: u64,
 }
@@ -67,8 +69,10 @@ struct Candidate {
 
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 enum Stage {
-    /// From the first lock on, for `prefers_first`.
+    /// From `after` on.
     #[default]
+    Rotation,
+    /// From the first lock on, for `prefers_first`.
     Head,
     ChooseStart,
     AfterStart,
@@ -82,6 +86,7 @@ pub(super) struct PoolScan {
     stage: Stage,
     /// The last key that the stage has visited.
     visited: Option<Vec<u8>>,
+    rotation_end: Option<Vec<u8>>,
     head_end: Option<Vec<u8>>,
     start: Option<Vec<u8>>,
     sample_count: u32,
@@ -112,8 +117,17 @@ impl QueryReader<'_> {
             only_devices: selects_only_devices(search.labels.as_ref()),
         };
         let scan = &mut progress.pool;
+        let wanted = usize::from(search.prefers_first) * CLAIM_KEYS_MAX / 2;
+        if scan.stage == Stage::Rotation {
+            if let Some(after) = &search.after {
+                scan.visited
+                    .get_or_insert_with(|| after.as_bytes().to_vec());
+                ready!(pool.collect_until_free(scan, wanted, budget));
+            }
+            scan.rotation_end = scan.visited.take();
+            scan.stage = Stage::Head;
+        }
         if scan.stage == Stage::Head {
-            let wanted = usize::from(search.prefers_first) * CLAIM_KEYS_MAX / 2;
             ready!(pool.collect_until_free(scan, wanted, budget));
             scan.head_end.clone_from(&scan.visited);
             scan.stage = Stage::ChooseStart;
@@ -179,7 +193,9 @@ impl PoolReader<'_> {
             if rank != Some(Rank::Free) {
                 budget.charge_skipped_record();
             }
-            if let Some(rank) = rank {
+            let is_known = Some(lock.key()) <= scan.rotation_end.as_deref()
+                && Some(lock.key()) > self.search.after.as_ref().map(Key::as_bytes);
+            if let Some(rank) = rank.filter(|_| !is_known) {
                 scan.add(rank, lock.key(), self.search.seed);
             }
             lock.key().clone_into(scan.visited.get_or_insert_default());
@@ -256,9 +272,9 @@ impl PoolScan {
     fn add(&mut self, mut rank: Rank, key: &[u8], seed: u64) {
         let mut order = hash64_seeded(seed, key);
         self.free_count += usize::from(rank == Rank::Free);
-        if rank == Rank::Free && self.stage == Stage::Head {
+        if rank == Rank::Free && matches!(self.stage, Stage::Rotation | Stage::Head) {
             rank = Rank::FirstFree;
-            order = 0;
+            order = u64::from(self.stage == Stage::Head);
         }
         if self.best.len() == CLAIM_KEYS_MAX {
             if self

@@ -158,3 +158,20 @@ fn a_job_that_keeps_a_device_is_told_of_the_holder_of_the_other() {
     start(&service, "tenure lock --labels os=14 --count 2 -- true")
         .line_with("waiting for 2 locks of the pool, held by");
 }
+
+#[test]
+fn a_round_robin_continues_after_the_last_grant_of_a_large_pool() {
+    let names = Vec::from_iter((100..200).map(|it| format!("dev/{it}")));
+    let service = lab(&Vec::from_iter(names.iter().map(String::as_str)));
+    let key = service.run_ok(&["user", "add", "ci", "--allow=lock dev/*"]);
+    service.run_line("lock dev/195 -- true");
+    for name in names.iter().cycle().skip(96).take(8) {
+        service.run_line("lock dev/other -- true");
+        let output = run_as(
+            &service,
+            &key,
+            "lock --labels os=14 --pick round-robin -- printenv LOCK_NAME",
+        );
+        assert_eq!(output.stdout, format!("{name}\n").as_bytes(), "{output:?}");
+    }
+}

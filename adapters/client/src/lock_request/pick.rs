@@ -1,14 +1,18 @@
 //! Which lock a claim takes if several are free.
 
+use super::pools::Candidates;
 use crate::client_handle::Client;
 use crate::error::Error;
 use bytes::Bytes;
+use std::collections::BTreeSet;
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
-use tenure_core::query::{EventQuery, LockEventKind, Scope};
+use tenure_core::query::{EventQuery, LockEventKind, PoolSearch, Scope};
 
 /// How many of the latest events are searched for the last grant.
 const EVENTS_READ_MAX: usize = 256;
+/// For how many of their locks a server is asked whether they are in a large pool.
+const LOCKS_CHECKED_MAX: usize = 8;
 
 /// Which lock of a pool, or of alternatives, a claim takes if several are free.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -30,16 +34,17 @@ impl Pick {
         self,
         client: &Client,
         locks: &LockSet,
-        tainted: &[Key],
+        found: Candidates,
     ) -> Result<u8, Error> {
         let last = match self {
             Self::First => return Ok(0),
             Self::Random => None,
+            Self::RoundRobin if found.last_granted.is_some() => found.last_granted,
             Self::RoundRobin => find_last_granted(client, locks).await?,
         };
         let usable = (0..)
             .zip(locks.iter())
-            .filter(|(_, it)| !tainted.contains(&it.key));
+            .filter(|(_, it)| !found.tainted.contains(&it.key));
         let usable = Vec::from_iter(usable);
         let chosen = if let Some(last) = last {
             usable.iter().find(|(_, it)| it.key > last)
@@ -57,6 +62,45 @@ async fn find_last_granted(client: &Client, locks: &LockSet) -> Result<Option<Ke
     let last = locks.iter().last().map_or(first, |it| &it.key);
     let pairs = first.as_bytes().iter().zip(last.as_bytes());
     let prefix = Bytes::from_iter(pairs.map_while(|(one, other)| (one == other).then_some(*one)));
+    Ok(read_granted_locks(client, prefix)
+        .await?
+        .find(|key| locks.of(key).is_some()))
+}
+
+pub(super) async fn find_last_granted_in_pool(
+    client: &Client,
+    pool: &PoolSearch,
+) -> Result<Option<Key>, Error> {
+    let mut checked = BTreeSet::new();
+    let granted = read_granted_locks(client, Bytes::new()).await?;
+    for key in Vec::from_iter(
+        granted
+            .filter(|it| checked.insert(it.clone()))
+            .take(LOCKS_CHECKED_MAX),
+    ) {
+        let search = PoolSearch {
+            prefix: Bytes::copy_from_slice(key.as_bytes()),
+            ..pool.clone()
+        };
+        if client
+            .search_pool(search)
+            .await?
+            .value
+            .locks
+            .iter()
+            .any(|it| it.key == key)
+        {
+            return Ok(Some(key));
+        }
+    }
+    Ok(None)
+}
+
+/// The locks of recent grants, the latest first.
+async fn read_granted_locks(
+    client: &Client,
+    prefix: Bytes,
+) -> Result<impl Iterator<Item = Key>, Error> {
     let query = EventQuery {
         of: Scope::Locks {
             prefix,
@@ -65,7 +109,9 @@ async fn find_last_granted(client: &Client, locks: &LockSet) -> Result<Option<Ke
         after: None,
         limit: EVENTS_READ_MAX,
     };
-    let mut events = client.history(query).await?.value.transitions.into_iter();
-    let grant = events.rfind(|it| it.what == LockEventKind::Granted && locks.of(&it.key).is_some());
-    Ok(grant.map(|it| it.key))
+    let events = client.history(query).await?.value.transitions.into_iter();
+    Ok(events
+        .rev()
+        .filter(|it| it.what == LockEventKind::Granted)
+        .map(|it| it.key))
 }

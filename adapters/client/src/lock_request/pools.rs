@@ -1,6 +1,6 @@
 //! Pools of locks, and their labels and taints.
 
-use super::pick::Pick;
+use super::pick::{Pick, find_last_granted_in_pool};
 use crate::client_handle::Client;
 use crate::error::Error;
 use crate::lock_request::LockRequest;
@@ -14,7 +14,7 @@ use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::fitting_keys;
 use tenure_core::protocol::tag_edit::TagEdit;
 use tenure_core::protocol::tags::Tags;
-use tenure_core::query::{LockView, PoolSearch, Selector};
+use tenure_core::query::{LockView, Page, PoolSearch, Selector};
 use tenure_core::wire::client::{Rejection, ServerMessage};
 use tenure_core::wire::codes;
 
@@ -31,9 +31,12 @@ pub struct EditedTags {
 }
 
 /// The locks that a claim for a pool names. From level 6 on, it may get another one.
+#[derive(Default)]
 pub(crate) struct Candidates {
     pub(crate) keys: Vec<Key>,
     pub(crate) tainted: Vec<Key>,
+    /// For a round robin, if the pool may have more locks than these.
+    pub(crate) last_granted: Option<Key>,
 }
 
 impl Client {
@@ -42,6 +45,14 @@ impl Client {
     /// which have the labels at the time of the grant.
     pub fn lock_from_pool(&self, labels: Selector) -> LockRequest {
         self.lock("").with_pool(labels)
+    }
+
+    pub(super) async fn search_pool(&self, search: PoolSearch) -> Result<Seen<Page>, Error> {
+        seen!(
+            self,
+            ClientRequest::Read(Query::Pool(Box::new(search))),
+            Locks
+        )
     }
 
     /// The locks that a claim for `count` of a pool names.
@@ -59,11 +70,24 @@ impl Client {
             seed: getrandom::u64().map_err(Error::Random)?,
             ..PoolSearch::default()
         };
-        let seen = seen!(
-            self,
-            ClientRequest::Read(Query::Pool(Box::new(search))),
-            Locks
-        )?;
+        let mut seen = self.search_pool(search.clone()).await?;
+        let mut last_granted = None;
+        if pick == Pick::RoundRobin && seen.value.locks.len() == CLAIM_KEYS_MAX {
+            last_granted = find_last_granted_in_pool(self, &search).await?;
+        }
+        if last_granted.is_some() {
+            let next = self
+                .search_pool(PoolSearch {
+                    prefers_first: true,
+                    after: last_granted.clone(),
+                    ..search
+                })
+                .await?;
+            // A server before version 0.4 lists only the rest of the pool.
+            if next.value.locks.len() == CLAIM_KEYS_MAX {
+                seen = next;
+            }
+        }
         let mut locks = seen.value.locks;
         let is_tainted = |lock: &LockView| {
             let own = lock.card.iter().map(|it| &it.taints);
@@ -82,7 +106,13 @@ impl Client {
             found if found < count.into() => {
                 format!("the pool {labels} has only {found} of {count} locks")
             }
-            _ => return Ok(Candidates { keys, tainted }),
+            _ => {
+                return Ok(Candidates {
+                    keys,
+                    tainted,
+                    last_granted,
+                });
+            }
         };
         Err(Error::Failed(Failed::Rejected(Rejection {
             code: codes::NOT_FOUND.number,

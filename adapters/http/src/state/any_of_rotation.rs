@@ -7,23 +7,47 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use tenure_core::base::hash::hash64_seeded;
 use tenure_core::base::ids::ZoneId;
+use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_rt::lock;
 
 /// The most sets of locks whose turns a server remembers.
 const SETS_MAX: usize = 4096;
 
-/// The index of the lock whose turn is next, by the hash of a zone and a set of locks.
+/// The lock that had the last turn, by the hash of a zone and a search or a set of locks.
 #[derive(Default)]
-pub(crate) struct RoundRobin(Mutex<BTreeMap<u64, usize>>);
+pub(crate) struct RoundRobin(Mutex<BTreeMap<u64, Key>>);
+
+fn search_in_zone(zone: ZoneId, search_hash: u64) -> u64 {
+    hash64_seeded(search_hash, &zone.get().to_le_bytes())
+}
 
 impl RoundRobin {
+    pub(crate) fn last_lock(&self, zone: ZoneId, search_hash: u64) -> Option<Key> {
+        lock(&self.0)
+            .get(&search_in_zone(zone, search_hash))
+            .cloned()
+    }
+
     /// The index of the lock whose turn it is. If `goes_on`, the turn passes to the next lock.
-    pub(crate) fn next_index(&self, zone: ZoneId, locks: &LockSet, goes_on: bool) -> usize {
+    pub(crate) fn next_index(
+        &self,
+        zone: ZoneId,
+        search_hash: Option<u64>,
+        locks: &LockSet,
+        goes_on: bool,
+    ) -> usize {
         let keys = locks.iter().map(|part| part.key.as_bytes());
-        let set = keys.fold(zone.get().into(), hash64_seeded);
+        let set = search_in_zone(
+            zone,
+            search_hash.unwrap_or_else(|| keys.fold(0, hash64_seeded)),
+        );
         let mut turns = lock(&self.0);
-        let turn = turns.get(&set).map_or(0, |turn| turn % locks.count());
+        let last = turns.get(&set);
+        let turn = locks
+            .iter()
+            .position(|it| Some(&it.key) > last)
+            .unwrap_or(0);
         if goes_on {
             if turns.len() == SETS_MAX && !turns.contains_key(&set) {
                 // The neighbour by hash is as good as a random choice.
@@ -31,7 +55,7 @@ impl RoundRobin {
                 let forgotten = after.map_or(set, |(other, _)| *other);
                 turns.remove(&forgotten);
             }
-            turns.insert(set, turn + 1);
+            turns.extend(locks.iter().nth(turn).map(|it| (set, it.key.clone())));
         }
         turn
     }
@@ -52,7 +76,7 @@ mod tests {
         let turns = RoundRobin::default();
         for zone in (0..).map(ZoneId::new).take(2 * SETS_MAX) {
             assert_eq!(
-                [0; 3].map(|_| turns.next_index(zone, &locks, true)),
+                [0; 3].map(|_| turns.next_index(zone, None, &locks, true)),
                 [0, 1, 0]
             );
         }

@@ -265,3 +265,26 @@ fn a_booking_is_listed_with_the_devices_that_the_reader_may_see() {
         assert!(!listed.to_string().contains("dev/0000"), "{listed}");
     });
 }
+
+#[test]
+fn a_round_robin_goes_through_all_of_a_large_pool() {
+    test(async {
+        let world = World::with_pool(100).await;
+        let address = claim("round-robin") + "&owner=ci";
+        for turn in 0..110 {
+            let name = world
+                .request(Method::POST, &address, &[], "")
+                .await
+                .str("lock");
+            assert_eq!(name, format!("dev/{:04}", turn % 100));
+            world
+                .request(
+                    Method::DELETE,
+                    &format!("/v1/locks/{name}?owner=ci"),
+                    &[],
+                    "",
+                )
+                .await;
+        }
+    });
+}

@@ -50,6 +50,7 @@ fields! {
         labels: LABEL_SELECTOR
         tolerates: [POOL_TOLERATES]
         prefers_first: [POOL_FIRST]
+        after: KEY_AFTER
         seed: POOL_SEED
     }
 }

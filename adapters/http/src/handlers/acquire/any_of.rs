@@ -23,6 +23,7 @@ pub(crate) struct Candidates {
     pub(crate) pool: Option<Box<Pool>>,
     /// Those that a search has found tainted. The lock after each would get its turns too.
     tainted: Vec<Key>,
+    is_retry: bool,
 }
 
 impl From<LockSet> for Candidates {
@@ -31,6 +32,7 @@ impl From<LockSet> for Candidates {
             locks,
             search_hash: None,
             pool: None,
+            is_retry: false,
             tainted: Vec::new(),
         }
     }
@@ -50,16 +52,23 @@ pub(crate) async fn find_candidate_locks(
         return Err(Problem::missing_field("all", detail));
     }
     let prefix = claim.prefix.take();
-    let search = PoolSearch {
+    let mut search = PoolSearch {
         prefix: prefix
             .as_deref()
             .map_or_else(Bytes::new, encode_path_prefix),
         selector: claim.selector.take(),
         labels: claim.condition.take(),
         tolerates: claim.tolerates.clone().unwrap_or_default(),
-        prefers_first: matches!(claim.any, Some(AnyOfStrategy::First)),
+        prefers_first: !matches!(claim.any, Some(AnyOfStrategy::Random)),
+        after: None,
         seed: random_number(),
     };
+    if matches!(claim.any, Some(AnyOfStrategy::RoundRobin)) {
+        search.after = context
+            .state()
+            .round_robin
+            .last_lock(context.zone(), search_hash(&search));
+    }
     let wanted = claim.lock_count.map_or(1, usize::from);
     let found = find_enough_locks(context, &search, client, wanted).await?;
     Ok(Candidates {
@@ -69,6 +78,7 @@ pub(crate) async fn find_candidate_locks(
             .labels
             .and_then(|labels| build_pool(labels, search.prefix, search.selector)),
         tainted: found.tainted,
+        is_retry: found.is_retry,
     })
 }
 
@@ -119,6 +129,7 @@ struct FoundLocks {
     keys: Vec<Key>,
     /// Those of them with taints that the claim does not tolerate.
     tainted: Vec<Key>,
+    is_retry: bool,
 }
 
 impl FoundLocks {
@@ -130,6 +141,7 @@ impl FoundLocks {
         let fits = keys.len() >= wanted && keys.iter().all(|it| it.kind() == KeyKind::Plain);
         fits.then(|| Self {
             keys: keys.clone(),
+            is_retry: true,
             tainted: Vec::new(),
         })
     }
@@ -164,6 +176,7 @@ async fn search_locks(
         Reply::Locks { page, .. } => {
             let tainted = page.locks.iter().filter(|it| it.card.is_some());
             Ok(FoundLocks {
+                is_retry: false,
                 tainted: tainted.map(|it| it.key.clone()).collect(),
                 keys: page.locks.into_iter().map(|it| it.key).collect(),
             })
@@ -214,7 +227,8 @@ pub(crate) fn first_candidate_index(
         Some(AnyOfStrategy::First) => Ok(Some(0)),
         Some(AnyOfStrategy::RoundRobin) => Ok(candidates.choose_untainted(|untainted| {
             let turns = &context.state().round_robin;
-            turns.next_index(context.zone(), untainted, !context.is_dry_run())
+            let goes_on = !context.is_dry_run() && !candidates.is_retry;
+            turns.next_index(context.zone(), candidates.search_hash, untainted, goes_on)
         })),
         Some(AnyOfStrategy::Random) => Ok(candidates.choose_untainted(|untainted| {
             usize::try_from(random_number() >> 32).unwrap_or(0) % untainted.count()
