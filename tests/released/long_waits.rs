@@ -33,6 +33,8 @@ fn a_released_server_serves_unlimited_waits_and_refuses_what_it_lacks() {
         ("explain a", 1, "it would wait"),
         ("acquire a --wait 2d", 2, "24h until all servers"),
         ("acquire a --ttl 1h --owner bob --when-free", 2, "upgrade"),
+        ("ls --labels os>=13", 2, "upgrade"),
+        ("lock --labels os>=13 -- true", 2, "upgrade"),
         ("cancel a --owner bob", 2, "upgrade"),
     ] {
         let output = run(line);

@@ -76,6 +76,10 @@ fn refusal_error(error: &Error) -> Exit {
         _ if error.is(codes::INVALID_COMMAND) => SERVER_TOO_OLD.to_owned(),
         // An older server refuses the locks of a claim with a count before it looks at the command.
         _ if says("only a claim can name several locks") => SERVER_TOO_OLD.to_owned(),
+        // This version has parsed the selector.
+        _ if error.is(codes::BAD_VALUE) && says("SELECTOR") => format!(
+            "{error}: `not` and comparisons of versions need version 0.5, so upgrade the servers"
+        ),
         // The parser has checked the ttl against the maximum of this version.
         _ if says("the ttl is too long") => {
             "some servers allow a ttl of at most 24h: upgrade them first (invalid)".to_owned()

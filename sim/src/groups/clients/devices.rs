@@ -209,7 +209,7 @@ impl Client {
 
     async fn release_after_upgrade(&mut self, proof: Proof) {
         // This request fails, and is repeated, until the level has risen.
-        self.cancel_booking(Bytes::from_static(b"nobody")).await;
+        self.cancel_booking(Bytes::from_static(b"unused")).await;
         self.pause().await;
         self.send(self.new_key(), ClientRequest::release(proof))
             .await;
