@@ -27,6 +27,7 @@ mod restore_freeze;
 mod retention;
 mod rights;
 mod shared;
+mod tunnel;
 
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;

@@ -214,6 +214,8 @@ impl StateScope {
 pub struct Machine {
     scope: StateScope,
     level: Level,
+    /// Whether the first entry had level 6 or a later one.
+    was_founded_with_tunnel: bool,
     limits: Limits,
     applied: Slot,
     stamp: ClusterTime,

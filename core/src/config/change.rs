@@ -137,6 +137,8 @@ pub enum Change {
     RemoveZone(String, Fence),
     /// Set the election timeout.
     ElectionTimeout(ElectionTimeout),
+    /// Choose whether the HTTP port carries native connections.
+    Tunnel(bool),
 }
 
 impl Change {
@@ -173,6 +175,7 @@ impl Change {
             | Self::Rate { .. }
             | Self::Retention(_)
             | Self::ElectionTimeout(_)
+            | Self::Tunnel(_)
             | Self::RemoveZone(..)
             | Self::Group(_) => false,
         }
@@ -566,6 +569,10 @@ impl SharedConfig {
             Change::RemoveUser(user) => self.rights.remove_user(user),
             Change::Retention(retention) => {
                 self.retention = *retention;
+                Ok(())
+            }
+            Change::Tunnel(is_on) => {
+                self.tunnel = Some(*is_on);
                 Ok(())
             }
             Change::ElectionTimeout(timeout) => {

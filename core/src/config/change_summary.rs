@@ -52,6 +52,7 @@ impl Change {
             Self::Allow(rule) => format!("give user {} a permission", rule.user),
             Self::Disallow(rule) => format!("remove a permission of user {}", rule.user),
             Self::RemoveUser(user) => format!("remove user {user}"),
+            Self::Tunnel(is_on) => format!("set tunnel={}", if *is_on { "on" } else { "off" }),
             Self::ElectionTimeout(timeout) => format!(
                 "set election_timeout={}",
                 in_largest_unit(timeout.as_ms(), &AGE_UNITS)

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory  extension
-//!           removed-zones  key-warnings  frozen-until  election-timeout
+//!           removed-zones  key-warnings  frozen-until  election-timeout  tunnel
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -13,10 +13,10 @@
 //!
 //! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, version 4
 //! with the used invitations, version 5 with the retention, version 6 with the directory, version 7 with
-//! its extension, and version 8 with the freeze. The hash of
+//! its extension, version 8 with the freeze, and version 9 with the election timeout. The hash of
 //! a configuration covers the body. If there are restrictions or rights, it also covers `closed` and
-//! `rates`. It covers the rights, the used invitations, the directory, its extension, the removed zones
-//! and the freeze, if there are any, and a retention or election timeout that is not the default.
+//! `rates`. It covers the rights, the used invitations, the directory, its extension, the removed zones,
+//! the freeze and the tunnel, if there are any, and a retention or election timeout that is not the default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
@@ -55,7 +55,9 @@ const VERSION_GROUPS: u8 = 6;
 const VERSION_EXTENSION: u8 = 7;
 /// The version without the election timeout.
 const VERSION_FREEZE: u8 = 8;
-const VERSION: u8 = 9;
+/// The version without the tunnel.
+const VERSION_TIMEOUT: u8 = 9;
+const VERSION: u8 = 10;
 
 /// Why bytes are not a valid configuration.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -64,7 +66,7 @@ pub enum FormError {
     #[error("the configuration cannot be read")]
     Form,
     /// A newer Tenure wrote the configuration.
-    #[error("configuration version {found}; this server supports 1 to 9")]
+    #[error("configuration version {found}; this server supports 1 to {VERSION}")]
     Version {
         /// The version read.
         found: u8,
@@ -127,6 +129,7 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
     if shared.election_timeout != ElectionTimeout::default() {
         body.extend(serialize(&shared.election_timeout));
     }
+    body.extend(shared.tunnel.iter().flat_map(serialize));
     body
 }
 
@@ -215,8 +218,11 @@ impl SharedConfig {
             bytes.extend(serialize(&self.rights.key_warnings()));
             bytes.extend(serialize(&self.frozen_until));
         }
-        if version >= VERSION {
+        if version >= VERSION_TIMEOUT {
             bytes.extend(serialize(&self.election_timeout));
+        }
+        if version >= VERSION {
+            bytes.extend(serialize(&self.tunnel));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -250,7 +256,8 @@ impl SharedConfig {
         let (key_warnings, rest): (Vec<_>, _) = decode_since(VERSION_FREEZE, found, rest)?;
         rights.set_key_warnings(&key_warnings);
         let (frozen_until, rest) = decode_since(VERSION_FREEZE, found, rest)?;
-        let (election_timeout, rest) = decode_since(VERSION, found, rest)?;
+        let (election_timeout, rest) = decode_since(VERSION_TIMEOUT, found, rest)?;
+        let (tunnel, rest) = decode_since(VERSION, found, rest)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -280,6 +287,7 @@ impl SharedConfig {
             rights,
             retention,
             election_timeout,
+            tunnel,
             directory,
             leaving,
             genesis_hash: genesis,
@@ -296,10 +304,13 @@ impl SharedConfig {
     /// The lowest version that can express this configuration, so that older servers can read it as
     /// long as possible.
     fn format_version(&self) -> u8 {
+        if self.tunnel.is_some() {
+            return VERSION;
+        }
         let mut made = self.history.iter().map(|past| &past.change);
         let sets_timeout = |change: &Change| matches!(change, Change::ElectionTimeout(_));
         if self.election_timeout != ElectionTimeout::default() || made.clone().any(sets_timeout) {
-            return VERSION;
+            return VERSION_TIMEOUT;
         }
         let has_short_key = self.rights.key_warnings().iter().any(Option::is_some);
         if has_short_key
@@ -437,6 +448,7 @@ impl Change {
             | Self::Access { .. }
             | Self::Rate { .. }
             | Self::Enforce(_)
+            | Self::Tunnel(_)
             | Self::RemoveUser(_) => Ok(()), // the log refuses unknown names
             Self::Epoch(_) => Err("only a stop-sign can begin an epoch"),
         }

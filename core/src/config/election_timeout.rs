@@ -17,7 +17,7 @@
 //! Every time after which a server gives up on another one follows T_e. Pings and retransmissions keep
 //! their intervals, so that a lost message costs no more than with the default.
 
-use super::{Change, SharedConfig};
+use super::SharedConfig;
 use crate::base::limits::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
@@ -76,17 +76,5 @@ impl SharedConfig {
     /// The election timeout of this group.
     pub const fn election_timeout(&self) -> ElectionTimeout {
         self.election_timeout
-    }
-
-    /// The configuration for other groups. They have no use for the value, and may run a version that can
-    /// read neither it nor its past changes. Of a past change they need only the version that it made.
-    pub(crate) fn without_election_timeout(mut self) -> Self {
-        self.election_timeout = ElectionTimeout::default();
-        for past in &mut self.history {
-            if matches!(past.change, Change::ElectionTimeout(_)) {
-                past.change = Change::Policy(self.policy.clone());
-            }
-        }
-        self
     }
 }

@@ -1,6 +1,6 @@
 //! The configuration that all servers have in common.
 
-use super::change::{AppliedChange, Invite};
+use super::change::{AppliedChange, Change, Invite};
 use super::member_admission::UsedInvite;
 use super::rights::Rights;
 use super::{
@@ -111,6 +111,8 @@ pub struct SharedConfig {
     pub(super) rights: Rights,
     pub(super) retention: Retention,
     pub(super) election_timeout: ElectionTimeout,
+    /// `None` until an operator sets it.
+    pub(super) tunnel: Option<bool>,
     pub(super) directory: Directory,
     /// Voters of the previous epoch that have left. They are listed until this epoch works.
     pub(super) leaving: Vec<Member>,
@@ -264,6 +266,19 @@ impl SharedConfig {
     /// How much history the servers keep.
     pub const fn retention(&self) -> Retention {
         self.retention
+    }
+
+    /// The configuration for other groups. They have no use for this group's own settings, and may run a version
+    /// that can read neither those nor their past changes. Of a past change they need only the version that it made.
+    pub(crate) fn without_own_settings(mut self) -> Self {
+        self.election_timeout = ElectionTimeout::default();
+        self.tunnel = None;
+        for past in &mut self.history {
+            if matches!(past.change, Change::ElectionTimeout(_) | Change::Tunnel(_)) {
+                past.change = Change::Policy(self.policy.clone());
+            }
+        }
+        self
     }
 
     /// The latest changes, ordered from old to new. There are at most [`CONFIG_HISTORY_MAX`].

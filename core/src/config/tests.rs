@@ -500,10 +500,10 @@ fn every_cut_and_every_addition_is_refused() {
         SharedConfig::parse(&longer),
         Err(FormError::Trailing { extra: 1 })
     );
-    let later = [&[10], &bytes[1..]].concat();
+    let later = [&[11], &bytes[1..]].concat();
     assert_eq!(
         SharedConfig::parse(&later),
-        Err(FormError::Version { found: 10 })
+        Err(FormError::Version { found: 11 })
     );
 }
 

@@ -407,6 +407,8 @@ pub enum Reply {
         stamp: ClusterTime,
         /// How much of its quota each zone uses, ordered by the zones' IDs.
         used: Vec<ZoneUsage>,
+        /// For [`SharedConfig::allows_tunnel`].
+        was_founded_with_tunnel: bool,
     },
     /// A durable snapshot for a backup.
     Snapshot {

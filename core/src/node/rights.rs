@@ -210,6 +210,7 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
         | Change::Disallow(_)
         | Change::RemoveUser(_)
         | Change::ElectionTimeout(_)
+        | Change::Tunnel(_)
         | Change::Retention(_) => RequiredRight::Everything(Verb::Admin),
     }
 }

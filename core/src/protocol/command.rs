@@ -342,6 +342,7 @@ impl Operation {
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,
             Self::Configure(Configure { change: Change::Retention(_), .. }) => Level::SENDER_TIME,
             Self::Configure(Configure { change: Change::RemoveZone(..) | Change::ElectionTimeout(_), .. }) => Level::VERSION_0_4,
+            Self::Configure(Configure { change: Change::Tunnel(_), .. }) => Level::VERSION_0_5,
             Self::CallerLeft { .. } | Self::Unheard(_) => Level::IN_TIME,
             Self::ReportFailure { .. } => Level::SENDER_TIME,
             Self::ExpireOffer { .. } => Level::VERSION_0_3,

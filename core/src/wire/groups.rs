@@ -102,7 +102,7 @@ impl EncodedConfig {
             shared
                 .with_freeze(None)
                 .without_key_warnings()
-                .without_election_timeout()
+                .without_own_settings()
                 .encode()
                 .into(),
             time,

@@ -160,6 +160,7 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         | Change::Access { .. }
         | Change::Rate { .. }
         | Change::ElectionTimeout(_)
+        | Change::Tunnel(_)
         | Change::Retention(_)
         | Change::Group(_) => return,
     };

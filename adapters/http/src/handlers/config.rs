@@ -239,6 +239,7 @@ pub(crate) enum ChangeBody<'a> {
     },
     Groups(String),
     ElectionTimeoutMs(u64),
+    Tunnel(bool),
 }
 
 impl<'a> MemberBody<'a> {
@@ -335,6 +336,7 @@ impl<'a> ChangeBody<'a> {
             Change::RemoveZone(name, _) => Self::RemoveZone { name },
             Change::RemoveUser(user) => Self::RemoveUser { user },
             Change::ElectionTimeout(timeout) => Self::ElectionTimeoutMs(timeout.as_ms()),
+            Change::Tunnel(is_on) => Self::Tunnel(*is_on),
             Change::Group(change) => Self::Groups(change.summary()),
             Change::Retention(retention) => Self::History {
                 history_age_ms: retention.age_ms,
@@ -383,6 +385,7 @@ async fn show_part(
             slot,
             used,
             stamp,
+            ..
         } => {
             let response = respond(ConfigBody::of(&shared, &used, stamp), slot)?;
             let tagged = with_etag(response, shared.version().change.get());

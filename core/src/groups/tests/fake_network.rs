@@ -255,6 +255,7 @@ impl OwnNode for Server {
                 slot,
                 stamp: ClusterTime::ZERO,
                 used: Vec::new(),
+                was_founded_with_tunnel: true,
             },
             ClientRequest::Admin(Admin::Configure(configure)) => {
                 self.sleep(COMMIT_TIME).await;

@@ -50,6 +50,10 @@ impl Machine {
         self.upgrade.unknown
     }
 
+    pub(crate) const fn was_founded_with_tunnel(&self) -> bool {
+        self.was_founded_with_tunnel
+    }
+
     pub(crate) fn required_superblock_level(&self) -> Option<Level> {
         let level = self.upgrade.requested.max(Some(self.level()));
         level.filter(|level| level.needs_storing())
@@ -126,7 +130,9 @@ impl Machine {
     pub(in crate::machine) fn on_leader_start_note(&mut self, note: &[u8]) {
         match log_codec::decode_raw_leader_start(note) {
             Ok((floor, level)) if self.fence_floor == Fence::default() => {
-                (self.fence_floor, self.level) = (floor, Level::FIRST);
+                self.fence_floor = floor;
+                self.level = Level::FIRST;
+                self.was_founded_with_tunnel = level >= Level::VERSION_0_5.get();
                 self.raise_cluster_level(level);
             }
             Ok((_, level)) if level <= self.level.get() => {}

@@ -89,6 +89,9 @@ pub(super) fn write_global_state(
     if machine.level >= Level::SENDER_TIME {
         write_wall_clock(to, &machine.wall_clock, machine.level);
     }
+    if machine.level >= Level::VERSION_0_5 {
+        to.bool(machine.was_founded_with_tunnel);
+    }
     let zones = machine.zones.iter().filter(|(id, _)| included(**id));
     to.list_len(zones.clone().count());
     for (id, zone) in zones {
@@ -173,6 +176,7 @@ pub(super) fn read_version_and_globals(
     if from.version >= 13 {
         machine.wall_clock = read_wall_clock(from)?;
     }
+    machine.was_founded_with_tunnel = from.version >= 16 && from.bool()?;
     Ok(())
 }
 

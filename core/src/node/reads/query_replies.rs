@@ -175,6 +175,7 @@ impl Node {
             slot: self.machine.applied(),
             stamp,
             used: self.machine.zone_usage(),
+            was_founded_with_tunnel: self.machine.was_founded_with_tunnel(),
         }
     }
 

@@ -160,13 +160,19 @@ fn other_groups_get_a_configuration_without_the_warning_times_of_keys() {
 }
 
 #[test]
-fn an_election_timeout_does_not_change_the_format_that_other_groups_get() {
-    let change = Change::ElectionTimeout(ElectionTimeout::from_ms(1_000).unwrap());
-    let now = ClusterTime::ZERO;
-    let stored = new_home()
-        .apply(Slot::new(1), now, "olga", ChangeId::default(), &change)
-        .unwrap();
-    let sent = EncodedConfig::new(&stored, now);
-    assert_eq!(sent.0[0], encoded_config().0[0]);
-    assert_eq!(sent.parse().unwrap().0.version(), stored.version());
+fn the_settings_of_a_group_do_not_change_the_format_that_other_groups_get() {
+    let timeout = Change::ElectionTimeout(ElectionTimeout::from_ms(1_000).unwrap());
+    for change in [timeout, Change::Tunnel(true), Change::Tunnel(false)] {
+        let now = ClusterTime::ZERO;
+        let stored = new_home()
+            .apply(Slot::new(1), now, "olga", ChangeId::default(), &change)
+            .unwrap();
+        let sent = EncodedConfig::new(&stored, now);
+        assert_eq!(sent.0[0], encoded_config().0[0]);
+        assert_eq!(sent.parse().unwrap().0.version(), stored.version());
+        assert_eq!(
+            crate::config::SharedConfig::parse(&stored.encode()),
+            Ok(stored)
+        );
+    }
 }

@@ -194,3 +194,16 @@ fn a_cluster_begins_at_the_level_of_its_first_leader() {
     assert_eq!(cluster(Level::FIRST).level(), Level::FIRST);
     assert_eq!(World::new().machine.level(), Level::LATEST);
 }
+
+#[test]
+fn an_upgrade_does_not_turn_the_tunnel_on() {
+    for level in [Level::VERSION_0_4, Level::VERSION_0_5] {
+        let mut machine = cluster(level);
+        apply_notice(&mut machine, LevelNotice::Raise { level: 6 });
+        lead(&mut machine, 2, Level::VERSION_0_5);
+        let is_on = machine
+            .shared_config()
+            .allows_tunnel(machine.was_founded_with_tunnel());
+        assert_eq!(is_on, level == Level::VERSION_0_5);
+    }
+}
