@@ -113,7 +113,8 @@ final class Call {
         }
         wakeAfter(turn);
         do {
-            await(turn::isDone, timeouts.queueEnds());
+            // Thousands of threads may wait here. The calls that have turns notice a suspend, and pass them on.
+            await(turn::isDone, timeouts.queueEnds(), request.is(Request.Kind.RENEWAL) ? SECOND : Timeouts.MAX);
             if (failures.isEmpty()) {
                 timeouts.onQueued();
             }
@@ -261,10 +262,14 @@ final class Call {
     }
 
     private void await(BooleanSupplier condition, long until) throws InterruptedException {
+        await(condition, until, SECOND);
+    }
+
+    private void await(BooleanSupplier condition, long until, long interval) throws InterruptedException {
         for (long now = Time.now(); !condition.getAsBoolean() && now < until; now = Time.now()) {
             throwIfAborted();
-            LockSupport.parkNanos(this, Math.min(until - now, SECOND)); // a suspend does not count here
-            if (request.isWaitingClaim() && Time.now() > now + 2 * SECOND) { // a pause is no fault of the server
+            LockSupport.parkNanos(this, Math.min(until - now, interval)); // a suspend does not count here
+            if (request.isWaitingClaim() && Time.now() > now + interval + SECOND) { // a pause is no fault of the server
                 timeouts.onHealthyWait(Time.now());
             }
         }
