@@ -431,6 +431,7 @@ impl SharedConfig {
             frozen_until: self.frozen_until,
             policy: policy.clone(),
             election_timeout: self.election_timeout,
+            tunnel: self.tunnel,
             directory: self.directory.clone(),
             ..genesis.with_users_and_zones_of(self)
         };

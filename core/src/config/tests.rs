@@ -365,10 +365,12 @@ fn an_election_timeout_out_of_bounds_is_refused_and_not_read() {
 }
 
 #[test]
-fn a_restored_cluster_keeps_the_election_timeout() {
-    let backup = changed(&genesis(), 5, &election_timeout(1_000)).unwrap();
+fn a_restored_cluster_keeps_the_settings_of_its_group() {
+    let backup = changed(&genesis(), 4, &Change::Tunnel(false)).unwrap();
+    let backup = changed(&backup, 5, &election_timeout(1_000)).unwrap();
     let restored = backup.inherited_by(&genesis(), Slot::new(6), ClusterTime::ZERO);
     assert_eq!(restored.election_timeout().as_ms(), 1_000);
+    assert!(!restored.allows_tunnel(true));
 }
 
 fn drain(node: u64, drains: bool) -> Change {
