@@ -14,7 +14,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_core::base::ids::TraceId;
-use tenure_rt::net::{Dialer, Stream, resolve_all};
+use tenure_rt::net::{Dialer, Ingress, Stream};
 use tenure_rt::spawn;
 
 pub mod groups;
@@ -139,18 +139,14 @@ pub async fn send_to_host(
     name: &str,
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let addresses = resolve_all(name).await?;
+    let addresses = dialer.resolve(name).await?;
     let mut request = HttpRequest {
         sent_after: (request.method != "GET").then_some(0),
         ..*request
     };
     loop {
-        let answer = send_on_stream(
-            connect_first_reachable(dialer, &addresses).await?,
-            name,
-            &request,
-        )
-        .await;
+        let connection = connect_first_reachable(dialer, name, &addresses).await?;
+        let answer = connection.fetch_json(&request).await;
         let (status, document) =
             answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
         match document["sent_after"].as_u64() {
@@ -170,14 +166,78 @@ pub async fn send_to_address(
     (address, host): (SocketAddr, &str),
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    send_on_stream(dialer.connect(address).await?, host, request).await
+    let stream = dialer.connect(address).await?;
+    Connection {
+        stream,
+        host,
+        prefix: "",
+    }
+    .fetch_json(request)
+    .await
 }
 
 /// Connects to the first address that can be reached. A name may also have addresses that are gone,
 /// or to which this machine has no route.
-async fn connect_first_reachable(dialer: &Dialer, addresses: &[SocketAddr]) -> io::Result<Stream> {
-    let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
-    dialer.dial_any(addresses, CONNECT_TIMEOUT * count).await
+async fn connect_first_reachable<'a>(
+    dialer: &'a Dialer,
+    name: &'a str,
+    addresses: &[String],
+) -> io::Result<Connection<'a>> {
+    let mut last = io::Error::from(io::ErrorKind::NotFound);
+    for address in addresses {
+        match Box::pin(dialer.dial_http(address, CONNECT_TIMEOUT)).await {
+            Ok((stream, ingress)) => {
+                return Ok(Connection {
+                    stream,
+                    host: ingress.map_or(name, Ingress::host),
+                    prefix: ingress.map_or("", Ingress::path),
+                });
+            }
+            Err(error) => last = error,
+        }
+    }
+    Err(last)
+}
+
+/// A connection for one request.
+struct Connection<'a> {
+    stream: Stream,
+    host: &'a str,
+    /// The path below which a proxy serves the API.
+    prefix: &'a str,
+}
+
+impl Connection<'_> {
+    async fn send(self, request: &HttpRequest<'_>) -> io::Result<Download> {
+        let path = &match self.prefix {
+            "" => request.path.to_owned(),
+            prefix => prefix.to_owned() + &move_names_to_query(request.path),
+        };
+        let request = HttpRequest { path, ..*request }.build_form_request(self.host)?;
+        Download::start_on_stream(self.stream, request).await
+    }
+
+    async fn fetch_json(self, request: &HttpRequest<'_>) -> io::Result<(u16, Value)> {
+        let answer = self.send(request).await?;
+        Ok((answer.status(), answer.read_json().await?))
+    }
+}
+
+/// A proxy that removes a prefix also decodes the path, and so changes names such as `a//b`.
+fn move_names_to_query(address: &str) -> String {
+    let (path, query) = address.split_once('?').unwrap_or((address, ""));
+    let mut names = String::new();
+    let segments = Vec::from_iter(path.split('/').map(|segment| {
+        let (name, verb) = segment.split_at(segment.find(':').unwrap_or(segment.len()));
+        if !name.contains('%') && !matches!(name, "." | "..") {
+            return segment.to_owned();
+        }
+        names += &format!("name={name}&");
+        format!("-{verb}")
+    }));
+    format!("{}?{names}{query}", segments.join("/"))
+        .trim_end_matches(['?', '&'])
+        .to_owned()
 }
 
 /// Like [`send_to_host`], for answers that are not JSON.
@@ -190,8 +250,7 @@ pub async fn fetch_text(
     name: &str,
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, String)> {
-    let stream = connect_first_reachable(dialer, &resolve_all(name).await?).await?;
-    let mut answer = Download::start_on_stream(stream, request.build_form_request(name)?).await?;
+    let mut answer = Download::start(dialer, name, request).await?;
     let body = answer.read_to_end().await?;
     Ok((answer.status(), String::from_utf8_lossy(&body).into_owned()))
 }
@@ -206,8 +265,11 @@ impl Download {
     ///
     /// No server answers, or the answer is not HTTP.
     pub async fn start(dialer: &Dialer, name: &str, request: &HttpRequest<'_>) -> io::Result<Self> {
-        let stream = connect_first_reachable(dialer, &resolve_all(name).await?).await?;
-        Self::start_on_stream(stream, request.build_form_request(name)?).await
+        let addresses = dialer.resolve(name).await?;
+        connect_first_reachable(dialer, name, &addresses)
+            .await?
+            .send(request)
+            .await
     }
 
     async fn start_on_stream(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
@@ -316,15 +378,6 @@ pub async fn post_json(
     Ok(Download::start_on_stream(stream, request).await?.status())
 }
 
-async fn send_on_stream(
-    stream: Stream,
-    host: &str,
-    request: &HttpRequest<'_>,
-) -> io::Result<(u16, Value)> {
-    let answer = Download::start_on_stream(stream, request.build_form_request(host)?).await?;
-    Ok((answer.status(), answer.read_json().await?))
-}
-
 #[cfg(test)]
 mod tests {
     use super::{HttpRequest, connect_first_reachable, percent_encode, send_to_host};
@@ -340,13 +393,15 @@ mod tests {
             let listener = Listener::bind(any).await.expect("a port is free");
             let gone = Listener::bind(any).await.and_then(|gone| gone.local_addr());
             let there = listener.local_addr().expect("it listens");
-            let both = [gone.expect("it listened"), there];
+            let both = [gone.expect("it listened"), there].map(|it| it.to_string());
             assert!(
-                connect_first_reachable(&Dialer::PLAIN, &both[..1])
+                connect_first_reachable(&Dialer::PLAIN, "", &both[..1])
                     .await
                     .is_err()
             );
-            connect_first_reachable(&Dialer::PLAIN, &both).await.is_ok()
+            connect_first_reachable(&Dialer::PLAIN, "", &both)
+                .await
+                .is_ok()
         });
         assert!(connected.expect("there is a runtime"));
     }

@@ -14,6 +14,7 @@ use crate::request::trace_id::TraceIdGenerator;
 use crate::response::dry_run;
 use crate::response::memory_limit::{Reader, ResponseMemoryLimit};
 use crate::response::problem::Problem;
+use crate::serve::tunnel::Tunnels;
 use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
 use crate::state::last_backup::LastBackup;
@@ -95,6 +96,7 @@ pub(crate) struct AppState {
     /// Pages of events that listeners share.
     pub(crate) event_cache: EventPageCache,
     pub(crate) answer_limit: ResponseMemoryLimit,
+    pub(crate) tunnels: Tunnels,
     pub(crate) round_robin: RoundRobin,
     pub(crate) open_waits: OpenWaits,
     /// [`WAIT_MARGIN`], or a shorter time in tests.

@@ -38,12 +38,14 @@ use tenure_host::metrics::{ConnectionRefusal, RefusedConnections};
 use tenure_host::{GroupDialer, NodeSender, PublishedConfig, Stopped};
 use tenure_rt::backlog::Backlog;
 use tenure_rt::connection_limit::{ConnectionLimit, ConnectionPermit};
+use tenure_rt::net::tunnel::TunnelSender;
 use tenure_rt::net::{Dialer, HandshakeOutcome, Incoming, Listener, Stream, is_local};
 use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::tls::OperatorCerts;
 use tenure_rt::{clock, select, spawn};
 
 pub(crate) mod connection;
+pub(crate) mod tunnel;
 
 /// The maximum number of connections that get a single answer. A server uses these while it is not
 /// ready, or when it has the maximum number of normal connections.
@@ -98,6 +100,8 @@ pub struct HttpServerConfig {
     pub sender: NodeSender,
     /// Limits the number of connections.
     pub connection_limit: ConnectionLimit,
+    /// Takes the tunnels of native clients. `None` without TLS.
+    pub tunnels: Option<TunnelSender>,
     /// The address of this server for its peers.
     pub peer: String,
     /// The data that is derived from the token key.
@@ -153,6 +157,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         status_cache: StatusCache::default(),
         event_cache: EventPageCache::default(),
         answer_limit: ResponseMemoryLimit::default(),
+        tunnels: tunnel::Tunnels::new(served.tunnels),
         round_robin: RoundRobin::default(),
         open_waits: OpenWaits::default(),
         wait_margin: WAIT_MARGIN,

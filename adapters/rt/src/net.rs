@@ -1,11 +1,9 @@
 //! TCP connections. No other module uses a socket of the runtime.
 
 use crate::close_monitor::{CloseMonitor, CloseReporter};
-use crate::tls::{
-    AuthenticatedUser, AuthorityId, Connector, PeerIdentity, TlsAcceptor, TlsStream,
-    authority_in_api_key, is_key_for_tls, is_peer_without_tls,
-};
-use crate::{clock, lock};
+use crate::sync::mpsc;
+use crate::tls::{AuthenticatedUser, PeerIdentity, TlsAcceptor, TlsStream};
+use crate::{clock, lock, select};
 use bytes::{Buf, BytesMut};
 use std::future::poll_fn;
 use std::io;
@@ -18,14 +16,28 @@ use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::Address;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
+use tunnel::AcceptedTunnel;
+
+pub(crate) mod dialer;
+mod forward_proxy;
+mod response_head;
+mod routes;
+mod socket;
+pub(crate) mod sync_io;
+pub mod tunnel;
+mod websocket;
+
+pub use dialer::{Dialer, OnLoopback};
+pub use forward_proxy::ForwardProxy;
+pub use routes::{Ingress, RouteError, Routes};
+pub(crate) use socket::Socket;
+
+/// How many tunnels may wait to be accepted. Further ones keep their places among the HTTP connections.
+const TUNNELS_QUEUED_MAX: usize = 16;
 
 /// The buffer space for one read. It is larger than what a socket usually contains. So one read
 /// empties the socket, and the runtime need not check it again.
 const READ_BYTES: usize = 32 << 10;
-
-/// How long a dialer waits for a name look-up. By default the system waits 5 s for each name server
-/// that is down, and has up to three. A slower look-up serves the next attempt.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(20);
@@ -47,11 +59,12 @@ pub struct Listener {
     /// Makes the TLS handshake with clients. None if this port has no TLS.
     tls: Option<TlsAcceptor>,
     last_empty: Mutex<HostTime>,
+    tunnels: Option<Mutex<mpsc::Receiver<AcceptedTunnel>>>,
 }
 
 /// An accepted connection before the handshake.
 pub struct Incoming {
-    inner: TcpStream,
+    inner: Socket,
     tls: Option<TlsAcceptor>,
 }
 
@@ -69,14 +82,19 @@ impl Incoming {
     ///
     /// The client does not use TLS, is too slow, or may not use this port.
     pub async fn handshake(self) -> io::Result<Stream> {
-        let Some(tls) = self.tls else {
-            return Ok(Stream::plain(self.inner));
+        let socket = match (self.inner, &self.tls) {
+            (Socket::Tcp(socket), None) => return Ok(Stream::plain(socket)),
+            (Socket::Tcp(socket), Some(tls)) => {
+                if tls.is_allowed_plaintext(&socket).await? {
+                    return Ok(Stream::anonymous(socket));
+                }
+                Socket::Tcp(socket)
+            }
+            // Its client may be anywhere, so it always needs the handshake.
+            (tunnel @ Socket::Tunnel(_), _) => tunnel,
         };
-        if tls.is_allowed_plaintext(&self.inner).await? {
-            let anonymous = PeerIdentity::fixed(AuthenticatedUser::Anonymous);
-            return Ok(Stream::new(PlainOrTls::Plain(self.inner), anonymous));
-        }
-        let handshake = Box::pin(TlsStream::accept(self.inner, &tls));
+        let tls = self.tls.ok_or(io::ErrorKind::Unsupported)?;
+        let handshake = Box::pin(TlsStream::accept(socket, &tls));
         handshake.await.map(Stream::tls)
     }
 
@@ -85,19 +103,19 @@ impl Incoming {
     /// # Errors
     ///
     /// As for [`Incoming::handshake`].
-    pub async fn handshake_unless_plaintext(self, start: &[u8]) -> io::Result<HandshakeOutcome> {
-        let is_exempt = match &self.tls {
-            Some(tls) => tls.has_plaintext_prefix(&self.inner, start).await?,
-            None => false,
-        };
-        if !is_exempt {
-            return self.handshake().await.map(HandshakeOutcome::Client);
+    pub async fn handshake_unless_plaintext(
+        mut self,
+        start: &[u8],
+    ) -> io::Result<HandshakeOutcome> {
+        if let Some(tls) = &self.tls
+            && let Socket::Tcp(socket) = self.inner
+        {
+            if tls.has_plaintext_prefix(&socket, start).await? {
+                return Ok(HandshakeOutcome::Plaintext(Stream::anonymous(socket)));
+            }
+            self.inner = Socket::Tcp(socket);
         }
-        let anonymous = PeerIdentity::fixed(AuthenticatedUser::Anonymous);
-        Ok(HandshakeOutcome::Plaintext(Stream::new(
-            PlainOrTls::Plain(self.inner),
-            anonymous,
-        )))
+        self.handshake().await.map(HandshakeOutcome::Client)
     }
 }
 
@@ -126,6 +144,7 @@ impl Listener {
             inner,
             tls: None,
             last_empty,
+            tunnels: None,
         })
     }
 
@@ -135,16 +154,43 @@ impl Listener {
         Self { tls, ..self }
     }
 
+    /// Also accepts the tunnels that the result is given. `None` at a port without TLS, whose clients
+    /// have all permissions.
+    pub fn accept_tunnels(&mut self) -> Option<tunnel::TunnelSender> {
+        self.tls.as_ref()?;
+        let (sender, receiver) = mpsc::channel(TUNNELS_QUEUED_MAX);
+        self.tunnels = Some(Mutex::new(receiver));
+        Some(tunnel::TunnelSender(sender))
+    }
+
     /// The next connection, with the address of the client. A connection may break before it is
     /// accepted, or there may be no descriptor for it. Then this logs a warning, and accepts
     /// another one after a pause.
     pub async fn accept(&self) -> (Incoming, SocketAddr) {
+        let tunnel = poll_fn(|context| {
+            self.tunnels
+                .as_ref()
+                .map_or(Poll::Pending, |it| lock(it).poll_recv(context))
+        });
+        select! { biased;
+            Some(tunnel) = tunnel => (Incoming { inner: tunnel.socket, tls: self.tls.clone() }, tunnel.from),
+            accepted = self.accept_socket() => accepted,
+        }
+    }
+
+    async fn accept_socket(&self) -> (Incoming, SocketAddr) {
         loop {
             match self.inner.accept().await {
                 Ok((inner, from)) => {
                     set_socket_options(&inner);
                     let tls = self.tls.clone();
-                    return (Incoming { inner, tls }, from);
+                    return (
+                        Incoming {
+                            inner: Socket::Tcp(inner),
+                            tls,
+                        },
+                        from,
+                    );
                 }
                 Err(error) => {
                     let at = self.local_addr().ok();
@@ -262,154 +308,6 @@ pub enum Exchange {
     Ended,
 }
 
-/// Makes connections, with or without TLS.
-#[derive(Clone, Debug, Default)]
-pub struct Dialer {
-    tls: Option<Connector>,
-    on_loopback: OnLoopback,
-}
-
-/// How to connect to a program on this machine.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub enum OnLoopback {
-    /// With TLS, as to other machines.
-    #[default]
-    Tls,
-    /// Without TLS.
-    Plain,
-    /// With TLS, or without it if the other side does not support it. On loopback no other machine
-    /// can pretend that.
-    Either,
-}
-
-impl Dialer {
-    /// A dialer without TLS.
-    pub const PLAIN: Self = Self {
-        tls: None,
-        on_loopback: OnLoopback::Plain,
-    };
-
-    /// A dialer with TLS for other machines.
-    pub const fn with(tls: Connector, on_loopback: OnLoopback) -> Self {
-        Self {
-            tls: Some(tls),
-            on_loopback,
-        }
-    }
-
-    /// A dialer without a certificate, for servers of the authority that an API key or an
-    /// invitation names. `None` if `authority` is not the ID of one.
-    pub fn trusting(authority: &str) -> Option<Self> {
-        let connector = Connector::new(authority.parse().ok()?, None);
-        Some(Self::with(connector, OnLoopback::Either))
-    }
-
-    /// A dialer for the user of this API key. `None` if the text is not one.
-    pub fn for_api_key(api_key: &str) -> Option<Self> {
-        let connector = Connector::new(authority_in_api_key(api_key)?, None);
-        Some(Self::with(connector, OnLoopback::Either).protecting(api_key))
-    }
-
-    /// Connects in the same way, but only with TLS if the API key says that its cluster uses TLS.
-    #[must_use]
-    pub fn protecting(self, api_key: &str) -> Self {
-        match authority_in_api_key(api_key).filter(|_| is_key_for_tls(api_key)) {
-            Some(authority) => {
-                let connector = self.tls.unwrap_or_else(|| Connector::new(authority, None));
-                Self::with(connector, OnLoopback::Tls)
-            }
-            None => self,
-        }
-    }
-
-    /// Whether it can use TLS.
-    pub const fn has_tls(&self) -> bool {
-        self.tls.is_some()
-    }
-
-    /// Uses its TLS on loopback too. There any account may take the port while the server is down.
-    #[must_use]
-    pub fn without_fallback(self) -> Self {
-        Self {
-            on_loopback: OnLoopback::Tls,
-            ..self
-        }
-    }
-
-    /// Connects in the same way, but to servers of the cluster with this authority.
-    #[must_use]
-    pub fn to_cluster(&self, authority: AuthorityId) -> Self {
-        Self {
-            tls: self.tls.as_ref().map(|tls| tls.to_cluster(authority)),
-            on_loopback: self.on_loopback,
-        }
-    }
-
-    /// Connects to `address`.
-    ///
-    /// # Errors
-    ///
-    /// No program listens or answers there, or it is not a server of the cluster.
-    pub async fn connect(&self, address: SocketAddr) -> io::Result<Stream> {
-        let on_loopback = is_local(address).then_some(self.on_loopback);
-        let is_plain = on_loopback == Some(OnLoopback::Plain);
-        if let Some(tls) = self.tls.as_ref().filter(|_| !is_plain) {
-            let socket = connect_socket(address).await?;
-            // This is boxed, so that connections without TLS need no space for a handshake.
-            match Box::pin(TlsStream::connect(socket, tls)).await {
-                Err(error)
-                    if on_loopback == Some(OnLoopback::Either) && is_peer_without_tls(&error) => {}
-                greeted => return greeted.map(Stream::tls),
-            }
-        }
-        connect_socket(address).await.map(Stream::plain)
-    }
-
-    /// Connects to the first address of `name` (`host:port`) that answers. Each address gets an
-    /// equal part of `timeout`, so a silent one does not block the others. The name look-up has
-    /// its own time.
-    ///
-    /// # Errors
-    ///
-    /// The host cannot be resolved in time, or none of its addresses answers. The error is that of
-    /// the last address.
-    pub async fn dial(&self, name: &str, timeout: Duration) -> io::Result<Stream> {
-        let found = clock::timeout(LOOKUP_TIMEOUT, resolve_all(name)).await;
-        let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "no name server answers");
-        let found = found.ok_or_else(timed_out)??;
-        self.dial_any(&found, timeout).await
-    }
-
-    /// Like [`Dialer::dial`], for these addresses.
-    ///
-    /// # Errors
-    ///
-    /// There are no addresses, or none answers. The error is that of the last one.
-    pub async fn dial_any(
-        &self,
-        addresses: &[SocketAddr],
-        timeout: Duration,
-    ) -> io::Result<Stream> {
-        let count = u32::try_from(addresses.len()).unwrap_or(u32::MAX);
-        let part = timeout / count.max(1);
-        let mut last = io::Error::from(io::ErrorKind::NotFound);
-        for address in addresses {
-            match clock::timeout(part, self.connect(*address)).await {
-                Some(Ok(stream)) => return Ok(stream),
-                Some(Err(error)) => last = error,
-                None => last = io::ErrorKind::TimedOut.into(),
-            }
-        }
-        Err(last)
-    }
-}
-
-async fn connect_socket(address: SocketAddr) -> io::Result<TcpStream> {
-    let socket = TcpStream::connect(address).await?;
-    set_socket_options(&socket);
-    Ok(socket)
-}
-
 fn set_socket_options(stream: &TcpStream) {
     // Without this a small message waits until the previous one is acknowledged. A socket that
     // refuses an option still works.
@@ -469,6 +367,13 @@ impl Stream {
         )
     }
 
+    fn anonymous(socket: TcpStream) -> Self {
+        Self::new(
+            PlainOrTls::Plain(socket),
+            PeerIdentity::fixed(AuthenticatedUser::Anonymous),
+        )
+    }
+
     fn tls((session, caller): (TlsStream, PeerIdentity)) -> Self {
         Self::new(PlainOrTls::Tls(Box::new(session)), caller)
     }
@@ -492,6 +397,11 @@ impl Stream {
     /// Whether the connection uses TLS.
     pub const fn has_tls(&self) -> bool {
         matches!(self.inner, PlainOrTls::Tls(_))
+    }
+
+    /// Whether a WebSocket carries the connection.
+    pub fn is_tunnel(&self) -> bool {
+        matches!(&self.inner, PlainOrTls::Tls(it) if it.is_tunnel())
     }
 
     /// The identity of the other end.

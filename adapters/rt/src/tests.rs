@@ -2,6 +2,7 @@
 #[expect(unreachable_pub, reason = "the file belongs to a library")]
 mod skip;
 
+use crate::net::dialer::first_connected;
 use crate::net::{Dialer, Exchange, Listener, Stream};
 use crate::{block_on, clock, spawn, write_through_socket};
 use bytes::BytesMut;
@@ -270,12 +271,21 @@ fn the_first_address_of_a_name_at_which_a_server_answers_is_taken() {
         let listener = Listener::bind(any).await.expect("a port is free");
         let there = listener.local_addr().expect("it is bound");
         let timeout = Duration::from_secs(20);
-        let dialed = Dialer::PLAIN.dial_any(&[unused, there], timeout).await;
+        let dialed =
+            first_connected(&[unused, there], timeout, |it| Dialer::PLAIN.connect(it)).await;
         let _dialed = dialed.expect("a server listens at the second");
         let accepted = clock::timeout(timeout, listener.accept()).await;
         assert!(accepted.is_some(), "the connection goes to the second");
-        assert!(Dialer::PLAIN.dial_any(&[unused], timeout).await.is_err());
-        assert!(Dialer::PLAIN.dial_any(&[], timeout).await.is_err());
+        assert!(
+            first_connected(&[unused], timeout, |it| Dialer::PLAIN.connect(it))
+                .await
+                .is_err()
+        );
+        assert!(
+            first_connected(&[], timeout, |it| Dialer::PLAIN.connect(it))
+                .await
+                .is_err()
+        );
         let named = Dialer::PLAIN
             .dial(&format!("localhost:{}", there.port()), timeout)
             .await;

@@ -17,6 +17,7 @@ mod peer_identity;
 mod pem;
 mod pinned_clients;
 mod stream;
+mod trusted_authorities;
 mod x509;
 
 pub use api_key::{TLS_KEY_MARK, authority_in_api_key, is_key_for_tls};
@@ -27,6 +28,7 @@ pub use operator_certs::{CertError, OperatorCerts};
 pub use peer_identity::{AuthenticatedUser, PeerIdentity};
 pub use pinned_clients::PinnedCertificate;
 pub(crate) use stream::TlsStream;
+pub use trusted_authorities::{read_trusted_authorities, system_ca_file};
 
 use cluster_authority::RenewingCertificate;
 use cluster_cert_verifier::{CertificateRole, ClientVerifier, ServerVerifier, TrustedAuthorities};

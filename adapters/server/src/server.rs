@@ -33,6 +33,7 @@ use tenure_host::{
 };
 use tenure_http::{HttpServerConfig, SnapshotPath};
 use tenure_rt::connection_limit::ConnectionLimit;
+use tenure_rt::net::tunnel::TunnelSender;
 use tenure_rt::net::{Dialer, Listener, is_local, resolve};
 use tenure_rt::sync::{oneshot, watch};
 use tenure_rt::tls::{IssueError, OperatorCerts, Port};
@@ -128,7 +129,7 @@ impl Server {
         );
         let finder = mesh.discovery_handle();
         let clients = listening.clients;
-        serve_native_clients(clients, &published, &sender, for_natives, &security);
+        let tunnels = serve_native_clients(clients, &published, &sender, for_natives, &security);
         spawn_members_file_writer(settings, &published);
 
         let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();
@@ -142,6 +143,7 @@ impl Server {
             genesis: genesis.encode(),
             sender: sender.clone(),
             connection_limit: for_http,
+            tunnels,
             peer: settings.member.peer.clone(),
             keyring,
             dialer: security.dialer(),
@@ -314,12 +316,13 @@ fn connection_limits(allowed: usize) -> Result<[ConnectionLimit; 2], StartError>
 /// Serves native clients, if this server takes any. Otherwise this closes the port, so that clients
 /// do not try it in vain.
 fn serve_native_clients(
-    listener: Listener,
+    mut listener: Listener,
     config: &PublishedConfig,
     sender: &NodeSender,
     limit: ConnectionLimit,
     security: &ServerTls,
-) {
+) -> Option<TunnelSender> {
+    let tunnels = listener.accept_tunnels();
     if config.current().takes_clients() {
         let serving = native_server::serve(
             listener,
@@ -330,6 +333,7 @@ fn serve_native_clients(
         );
         drop(spawn(serving));
     }
+    tunnels
 }
 
 /// Fails if the other members have gone on to another token key, or if another group knows that this one was

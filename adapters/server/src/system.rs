@@ -12,13 +12,6 @@ mod linux {
     use std::os::linux::net::SocketAddrExt as _;
     use std::{io, os::unix::net::SocketAddr, path::Path};
 
-    /// The authorities that the system trusts: on Debian and Alpine, on Red Hat, and on SUSE.
-    pub(crate) const SYSTEM_AUTHORITIES: [&str; 3] = [
-        "/etc/ssl/certs/ca-certificates.crt",
-        "/etc/pki/tls/certs/ca-bundle.crt",
-        "/etc/ssl/ca-bundle.pem",
-    ];
-
     /// The attribute of a file with its access control list (acl(5)), and the maximum size of an
     /// attribute (xattr(7)).
     const ACL: &str = "system.posix_acl_access";
@@ -44,9 +37,6 @@ mod linux {
 #[cfg(any(target_os = "macos", feature = "as-macos"))]
 mod macos {
     use std::{io, os::unix::net::SocketAddr, path::Path};
-
-    /// The authorities of the system's LibreSSL. Those of the keychain are not in it.
-    pub(crate) const SYSTEM_AUTHORITIES: [&str; 1] = ["/etc/ssl/cert.pem"];
 
     /// macOS has no POSIX access control lists, and a development server owns its key.
     pub(crate) const fn copy_acl(_from: &Path, _to: &Path) -> io::Result<()> {

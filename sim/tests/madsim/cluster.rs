@@ -179,6 +179,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
     );
     drop(spawn(clients));
     let served = HttpServerConfig {
+        tunnels: None,
         history: None,
         config: published,
         genesis: config.shared().encode(),

@@ -19,6 +19,7 @@ use crate::request::trace_id::TracedRequest;
 use crate::response::json_document::response_with_headers;
 use crate::response::member_list::{add_member_list, changed_member_list};
 use crate::response::problem::{HandlerResult, Problem};
+use crate::serve::tunnel::answer_upgrade;
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
 use crate::transport::unsent_answers::SharedBody;
@@ -33,6 +34,7 @@ use tenure_core::base::ids::{ServerGroupId, TraceId};
 use tenure_core::config::Principal;
 use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
+use tenure_rt::net::tunnel::TUNNEL_PATH;
 use tenure_rt::select;
 use tenure_rt::sync::watch;
 
@@ -198,7 +200,12 @@ impl Router {
         let (parts, body) = request.into_parts();
         let source = original_source(&parts, source)?;
         let mut head = RequestHead::new(parts, source, trace);
+        let is_tunnel = head.parts.uri.path() == TUNNEL_PATH;
         match self {
+            Self::Ready(state) if is_tunnel => Box::pin(answer_upgrade(state, head.parts))
+                .await
+                .map(RouteOutcome::Page),
+            Self::Full(state) if is_tunnel => Err(too_many_connections(state)),
             Self::Ready(state) => {
                 csrf::reject_cross_site(state, &head)?;
                 check_group_header(&head.parts.headers, &state.config)?;
@@ -223,12 +230,7 @@ impl Router {
                     return route_to_operation(state, head, uri, body).await;
                 }
                 find_operation(&head.parts.method, path)?;
-                let detail = format!(
-                    "this server has reached its limit of {} connections: use another server, and close unused \
-                     connections",
-                    state.connections_max
-                );
-                Err(Problem::new(codes::BUSY, detail))
+                Err(too_many_connections(state))
             }
             Self::Waiting(reason) => match head.parts.uri.path() {
                 "/healthz" => serve_web_page(&head.parts, || Ok(healthy_response())),
@@ -236,6 +238,15 @@ impl Router {
             },
         }
     }
+}
+
+fn too_many_connections(state: &AppState) -> Problem {
+    let detail = format!(
+        "this server has reached its limit of {} connections: use another server, and close unused \
+         connections",
+        state.connections_max
+    );
+    Problem::new(codes::BUSY, detail)
 }
 
 /// The page for people at this address. These are no operations of the API.

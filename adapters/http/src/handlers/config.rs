@@ -30,12 +30,12 @@ use tenure_rt::clock::millis;
 pub(crate) mod change;
 
 requests! {
-    PolicyParams { members_min, leader_location, rights, history_age, history_size, election_timeout, freeze, by }
+    PolicyParams { members_min, leader_location, rights, history_age, history_size, election_timeout, tunnel, freeze, by }
 }
 
 documents! {
     /// The configuration that all servers have in common.
-    pub struct ConfigBody<'a> of(shared: &'a SharedConfig, used: &[ZoneUsage], now: ClusterTime) {
+    pub struct ConfigBody<'a> of(shared: &'a SharedConfig, used: &[ZoneUsage], now: ClusterTime, has_tunnel: bool) {
         cluster: String = shared.cluster().to_string(),
         /// The number of the last change, which is also the `ETag`.
         change: u64 = shared.version().change.get(),
@@ -55,6 +55,8 @@ documents! {
         history_size: u64 = shared.retention().bytes,
         /// How long the leader may be silent before the other servers replace it.
         election_timeout_ms?: Option<u64> = Some(shared.election_timeout().as_ms()),
+        /// Whether the HTTP port also carries native connections.
+        tunnel?: Option<bool> = Some(has_tunnel),
         /// How long the freeze of a restore still lasts.
         freeze_ms?: Option<u64> = shared.frozen_until().map(|until| millis(until.since(now))),
     }
@@ -385,9 +387,10 @@ async fn show_part(
             slot,
             used,
             stamp,
-            ..
+            was_founded_with_tunnel,
         } => {
-            let response = respond(ConfigBody::of(&shared, &used, stamp), slot)?;
+            let has_tunnel = shared.allows_tunnel(was_founded_with_tunnel);
+            let response = respond(ConfigBody::of(&shared, &used, stamp, has_tunnel), slot)?;
             let tagged = with_etag(response, shared.version().change.get());
             Ok(add_header_if_stale(tagged, is_stale))
         }
@@ -431,10 +434,14 @@ pub(crate) async fn change_policy(context: Context, fields: Box<PolicyParams>) -
     let age = fields.history_age;
     let size = fields.history_size;
     let has_policy = members_min.is_some() || location.is_some() || fields.rights.is_some();
+    let has_others = has_policy || age.is_some() || size.is_some() || fields.freeze.is_some();
+    if let Some(is_on) = fields.tunnel {
+        reject_other_fields("tunnel", &[has_others, fields.election_timeout.is_some()])?;
+        let change = |_: &SharedConfig| Ok(Change::Tunnel(is_on));
+        return context.change_and_respond(fields.by, change).await;
+    }
     if let Some(timeout) = fields.election_timeout {
-        let has_retention = age.is_some() || size.is_some();
-        let others = [has_policy, has_retention, fields.freeze.is_some()];
-        reject_other_fields("election_timeout", &others)?;
+        reject_other_fields("election_timeout", &[has_others])?;
         let change = |_: &SharedConfig| Ok(Change::ElectionTimeout(timeout));
         return context.change_and_respond(fields.by, change).await;
     }

@@ -4,6 +4,7 @@
 //! 9113 has removed it.
 
 use crate::api::router::Router;
+use crate::serve::tunnel;
 use crate::transport::body::Body;
 use crate::transport::connection_info::Source;
 use crate::transport::disconnect::{RequestCounter, SharedSocket};
@@ -25,6 +26,7 @@ use std::error::Error;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tenure_rt::backlog::{Backlog, SlowClient};
 use tenure_rt::close_monitor::CloseMonitor;
@@ -90,6 +92,8 @@ struct Connection {
     unstarted: UnstartedRequests,
     /// Notified when this server could not serve a request of HTTP/2.
     failed: Arc<Notify>,
+    /// Whether an answer has made it a tunnel.
+    is_upgraded: Arc<AtomicBool>,
 }
 
 impl Connection {
@@ -126,6 +130,7 @@ impl Connection {
             false => self.waits.clone(),
         });
         let failed = is_http2.then(|| Arc::clone(&self.failed));
+        let is_upgraded = Arc::clone(&self.is_upgraded);
         async move {
             drop(unstarted);
             let mut unread = None;
@@ -137,6 +142,9 @@ impl Connection {
             let mut answer = Box::pin(router.serve(request, source)).await;
             if let Some(unread) = unread {
                 unread.discard();
+            }
+            if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
+                is_upgraded.store(true, Ordering::Relaxed);
             }
             // A balancer chooses another server only for a new connection.
             if CANNOT_SERVE.contains(&answer.status()) {
@@ -235,13 +243,25 @@ pub(crate) async fn serve_connection(
         unsent: UnsentAnswers::default(),
         unstarted,
         failed: Arc::default(),
+        is_upgraded: Arc::default(),
     };
     let Some(served) = connection.run(waiting, timeout).await else {
         return true;
     };
+    let upgraded = connection
+        .is_upgraded
+        .load(Ordering::Relaxed)
+        .then(|| connection.router.clone());
     drop(connection);
     let Err(error) = served else {
-        socket.linger().await;
+        let Some(Router::Ready(state)) = upgraded else {
+            socket.linger().await;
+            return true;
+        };
+        // Hyper has read nothing of the tunnel, since a client waits for the answer (RFC 6455, section 4.1).
+        if let Some(stream) = socket.into_stream() {
+            Box::pin(tunnel::hand_over(state, stream, from)).await;
+        }
         return true;
     };
     tracing::debug!(%from, %error, "an HTTP connection ended");

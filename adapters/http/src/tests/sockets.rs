@@ -21,6 +21,7 @@ pub(super) const FIRST_HEARTBEAT: &str = "\r\n1\r\n\n\r\n";
 
 pub(super) fn served(world: &World) -> HttpServerConfig {
     HttpServerConfig {
+        tunnels: None,
         history: None,
         registry: Registry::new(),
         config: config_channel(config(1)).1,

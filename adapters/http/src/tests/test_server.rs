@@ -261,6 +261,7 @@ impl World {
             status_cache: StatusCache::default(),
             event_cache: EventPageCache::default(),
             answer_limit: ResponseMemoryLimit::default(),
+            tunnels: Default::default(),
             round_robin: RoundRobin::default(),
             open_waits: OpenWaits::default(),
             wait_margin,

@@ -49,6 +49,17 @@ impl SharedSocket {
         })))
     }
 
+    /// `None` while there are clones.
+    pub(crate) fn into_stream(self) -> Option<Stream> {
+        Some(
+            Arc::into_inner(self.0)?
+                .into_inner()
+                .ok()?
+                .stream
+                .into_inner(),
+        )
+    }
+
     /// See [`ReadTurns::delayed_arrival`].
     pub(crate) fn delayed_arrival(&self) -> Option<HostTime> {
         lock(&self.0).turns.as_ref()?.delayed_arrival()

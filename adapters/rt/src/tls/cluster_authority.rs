@@ -55,6 +55,22 @@ impl IssueError {
 pub struct AuthorityId([u8; 16]);
 
 impl AuthorityId {
+    /// The first CA of a cluster among the certificates of a PEM file.
+    pub fn find_in(pem: &[u8]) -> Option<Self> {
+        super::pem::parse_certificates(pem)
+            .ok()?
+            .iter()
+            .find_map(|der| {
+                let certificate = super::x509::Certificate::parse(der)?;
+                let id = Self::from_public_key(certificate.public_key());
+                (certificate.common_name()? == id.common_name()).then_some(id)
+            })
+    }
+
+    fn common_name(self) -> String {
+        format!("Tenure {self}")
+    }
+
     /// The ID for this public key, as a certificate contains it.
     pub(super) fn from_public_key(public_key: &[u8]) -> Self {
         let hash: [u8; 32] = Sha256::digest(public_key).into();
@@ -124,7 +140,7 @@ impl AuthorityKey {
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         // The name contains the hash. So a client that knows another cluster reports "unknown
         // authority" instead of "wrong signature".
-        params.distinguished_name = distinguished_name(&format!("Tenure {id}"));
+        params.distinguished_name = distinguished_name(&id.common_name());
         params.not_before = rcgen::date_time_ymd(1970, 1, 1);
         params.not_after = rcgen::date_time_ymd(2099, 12, 31);
         params.use_authority_key_identifier_extension = true;

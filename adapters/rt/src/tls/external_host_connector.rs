@@ -34,8 +34,8 @@ impl Connector {
             return Err(CertError::NoCertificate.into());
         }
         let config = ClientConfig::builder_with_provider(Arc::clone(crypto_provider()))
-            .with_protocol_versions(&[&version::TLS13])
-            .expect("the algorithms are those of TLS 1.3")
+            .with_protocol_versions(&[&version::TLS13, &version::TLS12])
+            .expect("the algorithms are those of both versions")
             .with_root_certificates(roots);
         Ok(Self {
             host: Some(name),

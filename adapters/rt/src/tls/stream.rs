@@ -4,10 +4,12 @@ use super::cluster_cert_verifier::CertificateRole;
 use super::peer_identity::CertificateChecker;
 use super::{AuthenticatedUser, Connector, PeerIdentity, Port, TlsAcceptor, handshake_error};
 use crate::clock;
+use crate::net::Socket;
+use crate::net::sync_io::{SyncIoAdapter, to_poll};
 use rustls::pki_types::ServerName;
 use rustls::{ClientConnection, Connection, Error, InvalidMessage, ServerConnection};
 use std::future::poll_fn;
-use std::io::{self, IoSlice, Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
@@ -38,7 +40,7 @@ const FOR_PLAIN_HTTP: &str = "this port uses TLS: use https://\n";
 
 /// A connection after its handshake.
 pub(crate) struct TlsStream {
-    socket: TcpStream,
+    socket: Socket,
     tls: Connection,
     /// Bytes that were decrypted and not read yet.
     readable: usize,
@@ -47,9 +49,13 @@ pub(crate) struct TlsStream {
 }
 
 impl TlsStream {
+    pub(crate) const fn is_tunnel(&self) -> bool {
+        matches!(self.socket, Socket::Tunnel(_))
+    }
+
     /// Makes the handshake with a server, and returns its identity.
     pub(crate) async fn connect(
-        socket: TcpStream,
+        socket: Socket,
         with: &Connector,
     ) -> io::Result<(Self, PeerIdentity)> {
         let own = || ServerName::try_from(CertificateRole::Server.host_name());
@@ -57,7 +63,7 @@ impl TlsStream {
         let name = name.map_err(io::Error::other)?;
         let tls = ClientConnection::new(with.config.clone(), name).map_err(io::Error::other)?;
         let session =
-            handshake_with_timeout(socket, tls.into(), (None, HandshakeClass::Others)).await?;
+            handshake_with_timeout(socket, tls.into(), None, HandshakeClass::Others).await?;
         let server = match &with.checker {
             Some(checker) => session.verify_peer(checker, HandshakeClass::Others).await?,
             None => PeerIdentity::fixed(AuthenticatedUser::Server),
@@ -67,7 +73,7 @@ impl TlsStream {
 
     /// Makes the handshake with a client, and returns its identity.
     pub(crate) async fn accept(
-        socket: TcpStream,
+        socket: Socket,
         with: &TlsAcceptor,
     ) -> io::Result<(Self, PeerIdentity)> {
         let tls = ServerConnection::new(with.config.clone()).map_err(io::Error::other)?;
@@ -76,7 +82,7 @@ impl TlsStream {
             Port::Peers => HandshakeClass::Others,
             Port::Clients | Port::Http => HandshakeClass::Clients,
         };
-        let session = handshake_with_timeout(socket, tls.into(), (for_plain, queue)).await?;
+        let session = handshake_with_timeout(socket, tls.into(), for_plain, queue).await?;
         let caller = session.verify_peer(&with.checker, queue).await?;
         Ok((session, caller))
     }
@@ -155,19 +161,24 @@ impl TlsAcceptor {
 }
 
 async fn handshake_with_timeout(
-    socket: TcpStream,
+    socket: Socket,
     tls: Connection,
-    how: (Option<&str>, HandshakeClass),
+    for_plain: Option<&str>,
+    queue: HandshakeClass,
 ) -> io::Result<TlsStream> {
-    let greeted = clock::timeout(HANDSHAKE_TIMEOUT, run_handshake(socket, tls, how));
+    let greeted = clock::timeout(
+        HANDSHAKE_TIMEOUT,
+        run_handshake(socket, tls, for_plain, queue),
+    );
     let late = || io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake takes too long");
     greeted.await.unwrap_or_else(|| Err(late()))
 }
 
 async fn run_handshake(
-    mut socket: TcpStream,
+    mut socket: Socket,
     mut tls: Connection,
-    (for_plain, mut queue): (Option<&str>, HandshakeClass),
+    for_plain: Option<&str>,
+    mut queue: HandshakeClass,
 ) -> io::Result<TlsStream> {
     let (mut readable, mut ended) = (0, false);
     loop {
@@ -206,7 +217,7 @@ async fn run_handshake(
 
 /// Sends the reason for a failed handshake, in a form that the other side understands.
 async fn send_handshake_error(
-    socket: &mut TcpStream,
+    socket: &mut Socket,
     tls: &mut Connection,
     error: &Error,
     for_plain: Option<&str>,
@@ -226,7 +237,7 @@ async fn send_handshake_error(
 
 /// Answers a request without TLS, and reads the rest of it. If a socket is closed with unread
 /// bytes, the other side may lose the answer.
-async fn answer_plaintext_request(socket: &mut TcpStream, text: &str) -> io::Result<()> {
+async fn answer_plaintext_request(socket: &mut Socket, text: &str) -> io::Result<()> {
     const REST_BYTES_MAX: usize = 64 << 10;
     let answer = format!(
         "HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: text/plain\r\n\
@@ -266,12 +277,12 @@ async fn run_on_worker_thread<T>(_: HandshakeClass, work: impl FnOnce() -> T) ->
 
 /// Sends all pending TLS records.
 fn poll_send(
-    socket: &mut TcpStream,
+    socket: &mut Socket,
     tls: &mut Connection,
     context: &mut Context<'_>,
 ) -> Poll<io::Result<()>> {
     while tls.wants_write() {
-        let written = tls.write_tls(&mut SyncIoAdapter { socket, context });
+        let written = tls.write_tls(&mut SyncIoAdapter::new(socket, context));
         if ready!(to_poll(written))? == 0 {
             return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
         }
@@ -281,55 +292,11 @@ fn poll_send(
 
 /// Reads TLS records. Returns 0 at the end of the connection.
 fn poll_receive(
-    socket: &mut TcpStream,
+    socket: &mut Socket,
     tls: &mut Connection,
     context: &mut Context<'_>,
 ) -> Poll<io::Result<usize>> {
-    to_poll(tls.read_tls(&mut SyncIoAdapter { socket, context }))
-}
-
-/// Adapts a socket for a library that supports only blocking ones. It never blocks, and wakes the
-/// task later.
-struct SyncIoAdapter<'s, 'c, 'w> {
-    socket: &'s mut TcpStream,
-    context: &'c mut Context<'w>,
-}
-
-/// Converts an operation that would block into one that is pending.
-fn to_poll<T>(done: io::Result<T>) -> Poll<io::Result<T>> {
-    match done {
-        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Poll::Pending,
-        done => Poll::Ready(done),
-    }
-}
-
-fn from_poll<T>(done: Poll<io::Result<T>>) -> io::Result<T> {
-    match done {
-        Poll::Ready(done) => done,
-        Poll::Pending => Err(io::ErrorKind::WouldBlock.into()),
-    }
-}
-
-impl io::Read for SyncIoAdapter<'_, '_, '_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let mut buffer = ReadBuf::new(buffer);
-        let read = Pin::new(&mut *self.socket).poll_read(self.context, &mut buffer);
-        from_poll(read).map(|()| buffer.filled().len())
-    }
-}
-
-impl io::Write for SyncIoAdapter<'_, '_, '_> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        from_poll(Pin::new(&mut *self.socket).poll_write(self.context, bytes))
-    }
-
-    fn write_vectored(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
-        from_poll(Pin::new(&mut *self.socket).poll_write_vectored(self.context, slices))
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
+    to_poll(tls.read_tls(&mut SyncIoAdapter::new(socket, context)))
 }
 
 impl AsyncRead for TlsStream {

@@ -117,6 +117,7 @@ const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
         | Change::Disallow(_)
         | Change::RemoveUser(_)
         | Change::Retention(_)
+        | Change::Tunnel(_)
         | Change::Group(_) => None,
     }
 }

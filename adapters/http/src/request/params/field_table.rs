@@ -310,6 +310,8 @@ fields! {
         "The slot and the time of the log entry before the wanted ones, and those of the last one.";
     freeze: bool = Parsed(|text| parse_bool(text).filter(|is_on| !is_on), "expected off: only a restore begins this freeze"),
         OneOf(&["off"]), "off", "End the freeze of a restore early. Leases of the lost cluster may still run. Not with other settings.";
+    tunnel: bool = Parsed(parse_bool, "expected on or off"), OneOf(&["on", "off"]), "on",
+        "Whether the HTTP port also carries native connections. Not with other settings.";
     election_timeout: ElectionTimeout = Checked(duration::parse_election_timeout), Duration, "1s",
         "How long the leader may be silent before the other servers replace it: 150ms (the default) to 5s.";
     history_age: ParsedDuration = Checked(duration::parse_history_age), Duration, "30d",

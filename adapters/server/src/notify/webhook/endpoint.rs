@@ -1,16 +1,15 @@
 //! The receiver of the webhook: how to connect to it, and the token that it gets.
 
 use crate::settings::Webhook;
-use crate::system::SYSTEM_AUTHORITIES;
 use crate::token_key::read_secret_file;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{env, fs, io};
+use std::{fs, io};
 use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_http::client::{HttpRequest, post_json};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Connector, ExternalTlsError, is_other_cluster_error};
+use tenure_rt::tls::{Connector, ExternalTlsError, is_other_cluster_error, system_ca_file};
 
 /// How long an attempt may take, from the lookup of the host to the status of the answer.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -115,12 +114,4 @@ fn tls_connector(webhook: &Webhook) -> Result<Connector, WebhookError> {
         ExternalTlsError::Host => WebhookError::Host(error),
         ExternalTlsError::Authorities(_) => invalid(io::Error::other(error)),
     })
-}
-
-/// The file with the system's authorities. The variable is that of OpenSSL and Go.
-fn system_ca_file() -> Option<PathBuf> {
-    let named = env::var_os("SSL_CERT_FILE").filter(|path| !path.is_empty());
-    let mut usual = SYSTEM_AUTHORITIES.into_iter().map(PathBuf::from);
-    let named = named.map(PathBuf::from);
-    named.or_else(|| usual.find(|path| path.exists()))
 }

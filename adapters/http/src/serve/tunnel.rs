@@ -1,0 +1,100 @@
+//! Accepts tunnels for native connections (`tenure_rt::net::tunnel`). The request needs no credentials,
+//! since the client shows those inside.
+
+use crate::context::{AppState, reply_to_problem};
+use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use crate::transport::body::Body;
+use http::header::ORIGIN;
+use http::request::Parts;
+use http::{Request, Version};
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+use tenure_core::base::ids::Slot;
+use tenure_core::groups::OwnNode as _;
+use tenure_core::node::input::{ClientRequest, Query};
+use tenure_core::node::output::Reply;
+use tenure_core::wire::codes;
+use tenure_rt::net::Stream;
+use tenure_rt::net::tunnel::{NO_UPGRADE, TUNNEL_OFF, TunnelSender};
+use tenure_rt::{select, spawn};
+use tungstenite::handshake::server::create_response_with_body;
+
+/// What a server needs for tunnels.
+#[derive(Default)]
+pub(crate) struct Tunnels {
+    /// `None` without TLS.
+    sender: Option<TunnelSender>,
+    /// It never changes, so clients without credentials cause no further work for the node.
+    was_founded_with_tunnel: OnceLock<bool>,
+}
+
+impl Tunnels {
+    pub(crate) const fn new(sender: Option<TunnelSender>) -> Self {
+        Self {
+            sender,
+            was_founded_with_tunnel: OnceLock::new(),
+        }
+    }
+}
+
+fn is_tunnel_on(state: &AppState) -> bool {
+    let known = state.tunnels.was_founded_with_tunnel.get();
+    known.is_some_and(|it| state.config.current().shared().allows_tunnel(*it))
+}
+
+fn not_ready() -> Problem {
+    Problem::new(
+        codes::NOT_READY,
+        "this server accepts no clients at present: use another one",
+    )
+}
+
+/// Answers the request for a tunnel with 101, after which the connection calls [`hand_over`].
+pub(crate) async fn answer_upgrade(state: &AppState, parts: Parts) -> HandlerResult {
+    // Browsers open WebSockets for any website, and always name it (RFC 6455, section 10.2).
+    reject_field_if(
+        parts.headers.contains_key(ORIGIN),
+        "Origin",
+        "web pages can't open a tunnel",
+    )?;
+    if state.tunnels.sender.is_none() {
+        return Err(Problem::not_found("a server without TLS has no tunnel"));
+    }
+    if !state.config.current().takes_clients() {
+        return Err(not_ready());
+    }
+    let known = &state.tunnels.was_founded_with_tunnel;
+    if known.get().is_none() {
+        match state.ask(ClientRequest::Stale(Query::Config)).await {
+            Reply::Config { slot, .. } if slot == Slot::default() => return Err(not_ready()),
+            Reply::Config {
+                was_founded_with_tunnel,
+                ..
+            } => known.get_or_init(|| was_founded_with_tunnel),
+            reply => return Err(reply_to_problem(reply)),
+        };
+    }
+    if !is_tunnel_on(state) {
+        return Err(Problem::new(codes::FORBIDDEN, TUNNEL_OFF));
+    }
+    let request = Request::from_parts(parts, ());
+    let response = create_response_with_body(&request, Body::empty).ok();
+    response
+        .filter(|_| request.version() == Version::HTTP_11)
+        .ok_or_else(|| Problem::bad_value("Upgrade", NO_UPGRADE))
+}
+
+/// Passes a connection to the native port, and ends it if the tunnel is turned off.
+pub(super) async fn hand_over(state: Arc<AppState>, stream: Stream, from: SocketAddr) {
+    let Some(sender) = &state.tunnels.sender else {
+        return;
+    };
+    let mut keep_open = sender.send(stream, from).await;
+    drop(spawn(async move {
+        let mut config = state.config.clone();
+        select! { biased;
+            () = keep_open.closed() => {}
+            () = async { while is_tunnel_on(&state) && config.changed().await {} } => {}
+        }
+    }));
+}
