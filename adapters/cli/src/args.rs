@@ -86,7 +86,11 @@ pub(crate) fn env_var_unless_empty(variable: &'static str) -> Option<&'static st
 /// that variable, so that a user's command never runs as an operator by accident.
 pub(crate) fn resolve_root_path(flag: Option<PathBuf>) -> Option<PathBuf> {
     let variable = |name| std::env::var_os(name).filter(|value| !is_blank(value));
-    let path = variable("TENURE_ROOT").filter(|_| variable("TENURE_API_KEY").is_none());
+    let path = variable("TENURE_ROOT").filter(|_| {
+        variable("TENURE_API_KEY")
+            .or(variable("TENURE_CERT"))
+            .is_none()
+    });
     flag.or(path.map(PathBuf::from))
 }
 
@@ -356,7 +360,7 @@ impl HeldByArgs {
 pub(crate) enum ConfigCommand {
     /// Print the configuration.
     Show(ServiceOutputArgs),
-    /// Change settings of the cluster: members_min, leader_location, election_timeout, rights, history_age or history_size. freeze=off ends the freeze of a restore.
+    /// Change settings of the cluster: members_min, leader_location, election_timeout, tunnel, rights, history_age or history_size. freeze=off ends the freeze of a restore.
     Set(ConfigEditArgs),
     /// List the last changes and their authors, the newest first.
     History {

@@ -2,8 +2,8 @@
 
 use crate::error::Error;
 use crate::options::{Listeners, Options};
-use api_key_file::{ApiKeyFile, wait_until_replaced};
 use connection::{Attempt, DriverIo, WakeReason};
+use credential_file::{CredentialFile, wait_until_replaced};
 use dev_zone::DevZoneFallback;
 use dialing::Dialing;
 use latency_probe::LatencyMonitor;
@@ -27,9 +27,9 @@ use tenure_core::wire::client::ServerMessage;
 use tenure_rt::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tenure_rt::{clock, lease_clock, select, spawn};
 
-mod api_key_file;
 mod background;
 mod connection;
+mod credential_file;
 mod dev_zone;
 mod dialing;
 mod latency_probe;
@@ -144,7 +144,7 @@ struct CallWaiter {
 struct Driver {
     client: Client,
     dialing: Dialing,
-    api_key_file: Option<ApiKeyFile>,
+    credential_file: Option<CredentialFile>,
     latency: LatencyMonitor,
     listeners: Listeners,
     /// Whether the client has yet to find out if it must warn that no cluster is configured.
@@ -217,10 +217,8 @@ pub(crate) fn start(
     let (teller_of_session, session) = watch::channel(None);
     let (teller_of_zone, zone) = watch::channel(settings.zone.clone());
     let dev_zone = DevZoneFallback::new(&options, resumed, Seed::new(!seed));
-    let api_key_file = options
-        .api_key_file
-        .map(|path| ApiKeyFile::new(path, &settings.api_key.0, options.key_poll_interval));
-    let io = DriverIo::new(&settings.endpoints);
+    let credential_file = CredentialFile::new(&options);
+    let io = DriverIo::new(&settings.endpoints, &dialing);
     let mut client = Client::new(settings, Seed::new(seed), now);
     if let Some(members) = options.known_members {
         client.inherit_members(members);
@@ -235,7 +233,7 @@ pub(crate) fn start(
         has_left: false,
         shutdown_timeout: farewell,
         unreachable: UnreachableDetector::new(options.refusal_timeout, now),
-        api_key_file,
+        credential_file,
         dialing,
         latency: LatencyMonitor::new(options.measure_every),
         listeners: options.listeners,
@@ -294,7 +292,7 @@ impl Driver {
                     Some(command) => self.on_message_batch(command),
                     None => break,
                 },
-                () = wait_until_replaced(&mut self.api_key_file) => self.reconnect(),
+                () = wait_until_replaced(&mut self.credential_file) => self.reconnect(),
                 measured = self.latency.next_measurement(&mut self.client, &self.dialing) => self.step_core(measured),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
@@ -504,6 +502,11 @@ impl Driver {
 
     fn complete_call(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
         self.warn_of_default_endpoints(&result);
+        if result.is_err()
+            && let Some(advice) = self.dialing.take_advice()
+        {
+            (self.listeners.on_warning)(&advice);
+        }
         let Some(waiting) = self.waiters.remove(&call) else {
             return; // a call of the task itself
         };

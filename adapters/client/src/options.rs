@@ -1,6 +1,8 @@
 //! The options of a client.
 
-use crate::settings::{ClientSettings, DEFAULT_ENDPOINTS, Sources};
+use crate::settings::{
+    ClientCertificate, ClientSettings, DEFAULT_ENDPOINTS, ProxySetting, RouteSettings, Sources,
+};
 use bytes::Bytes;
 use std::fmt::Display;
 use std::io;
@@ -36,6 +38,8 @@ pub struct Options {
     pub(crate) settings: Settings,
     pub(crate) refusal_timeout: Option<Duration>,
     pub(crate) api_key_file: Option<PathBuf>,
+    pub(crate) certificate: Option<ClientCertificate>,
+    pub(crate) routes: RouteSettings,
     pub(crate) key_poll_interval: Duration,
     /// Whether the API key and its file come from the variables or a file of settings.
     is_key_inherited: bool,
@@ -78,10 +82,14 @@ impl Options {
     /// Begins with the addresses of the servers, each as `host:port`, a URL or a bare host (port
     /// 7601). If a port turns out to be that of HTTP, the client uses the next one. At least one
     /// address is required, and any server answers all requests. With an `https://` URL the client
-    /// uses only TLS. This reads no variable and no file: see [`Self::from_env`].
+    /// uses only TLS, and also passes a reverse proxy. This reads no variable and no file: see [`Self::from_env`].
     pub fn new<E: Into<String>>(endpoints: impl IntoIterator<Item = E>) -> Self {
         let endpoints: Vec<String> = endpoints.into_iter().map(Into::into).collect();
+        let mut routes = RouteSettings::default();
+        routes.addresses.clone_from(&endpoints);
         Self {
+            routes,
+            certificate: None,
             requires_tls: endpoints.iter().any(|it| Self::is_https(it)),
             settings: Settings {
                 endpoints,
@@ -140,8 +148,11 @@ impl Options {
     /// Takes what these options lack from `settings`.
     #[must_use]
     pub fn or_settings(mut self, settings: &ClientSettings) -> Self {
-        if self.settings.endpoints.is_empty() {
-            self.settings.endpoints = settings.endpoints();
+        let own = std::mem::replace(&mut self.routes, settings.routes.clone());
+        self.routes.proxy = own.proxy.or(self.routes.proxy);
+        match self.settings.endpoints.is_empty() {
+            true => self.settings.endpoints = settings.endpoints(),
+            false => self.routes.addresses.extend(own.addresses),
         }
         let is_default = |endpoint: &String| DEFAULT_ENDPOINTS.contains(&endpoint.as_str());
         self.has_default_endpoints =
@@ -149,6 +160,7 @@ impl Options {
         if self.settings.api_key.0.is_empty() && self.api_key_file.is_none() {
             self.settings.api_key = ApiKey(settings.api_key().unwrap_or_default().to_owned());
             self.api_key_file = settings.api_key_file().map(Path::to_owned);
+            self.certificate.clone_from(&settings.certificate);
             self.is_key_inherited = true;
         }
         if self.settings.zone.is_empty() {
@@ -171,6 +183,20 @@ impl Options {
     pub const fn discovery(mut self, is_on: bool) -> Self {
         self.discovery = Some(is_on);
         self
+    }
+
+    /// Connects through a forward proxy: `http://USER:PASSWORD@HOST:PORT`, `env` for `HTTPS_PROXY` and
+    /// `NO_PROXY`, or `none`.
+    ///
+    /// # Errors
+    ///
+    /// The URL is invalid.
+    pub fn proxy(mut self, proxy: &str) -> io::Result<Self> {
+        let parsed = ProxySetting::parse(proxy, &|name| std::env::var_os(name));
+        let invalid =
+            |reason| io::Error::new(io::ErrorKind::InvalidInput, format!("the proxy: {reason}"));
+        self.routes.proxy = Some(parsed.map_err(invalid)?);
+        Ok(self)
     }
 
     /// Gives warnings about the settings to `listener`, instead of standard error. It must not block.
@@ -268,6 +294,7 @@ impl Options {
     pub fn api_key(mut self, api_key: impl Into<String>) -> Self {
         self.settings.api_key = ApiKey(trim_pasted_value(&api_key.into()).to_owned());
         if std::mem::take(&mut self.is_key_inherited) {
+            self.certificate = None;
             self.api_key_file = None;
         }
         self
@@ -280,6 +307,7 @@ impl Options {
     pub fn api_key_file(mut self, file: impl Into<PathBuf>) -> Self {
         self.api_key_file = Some(file.into());
         if std::mem::take(&mut self.is_key_inherited) {
+            self.certificate = None;
             self.settings.api_key = ApiKey::default();
         }
         self

@@ -14,16 +14,25 @@ use std::io;
 use std::path::{Path, PathBuf};
 use tenure_core::base::token::ApiKey;
 use tenure_core::base::value_parsers::trim_pasted_value;
-use tenure_rt::tls::{authority_in_api_key, is_key_for_tls};
+use tenure_rt::net::Dialer;
+use tenure_rt::tls::{AuthorityId, authority_in_api_key, is_key_for_tls};
 
+mod certificate;
 mod files;
 mod layer;
+mod routes;
+
+pub(crate) use certificate::{CertificateFiles, ClientCertificate};
+pub(crate) use routes::{ProxySetting, RouteSettings};
 
 /// The native addresses of the servers that `tenure serve --dev` starts.
 pub const DEFAULT_ENDPOINTS: [&str; 3] = ["127.0.0.1:7601", "127.0.0.1:7611", "127.0.0.1:7621"];
 
 /// The message for a text that does not have the form of an API key.
 pub const NO_API_KEY: &str = "not an API key: `tenure user add` prints one, tnr_…_…";
+
+const CERTIFICATE_AT_PROXY: &str = "this command uses HTTP, where a client certificate cannot pass a proxy that ends TLS: use an API key, or a server's own address";
+const UNLISTED_PROXY: &str = "the API key is from a file that does not list this proxy, so it is not sent there: add the URL to that client.toml, or set TENURE_API_KEY";
 
 /// Where a setting comes from.
 #[derive(Clone, Debug, Deserialize, Eq, PartialEq, Serialize)]
@@ -162,7 +171,7 @@ impl Sources {
         // A variable that does not count may be invalid.
         let counts = |name: &str| match name {
             "TENURE_ENDPOINTS" | "TENURE_URLS" => self.arguments.addresses.is_empty(),
-            "TENURE_API_KEY" => self.reads_user,
+            "TENURE_API_KEY" | "TENURE_CERT" | "TENURE_CERT_KEY" => self.reads_user,
             _ => true,
         };
         let variables = Layer::from_variables(|name| self.variable(name).filter(|_| counts(name)))?;
@@ -170,8 +179,11 @@ impl Sources {
             is_of_operator: self.operator_authorities.is_some(),
             ..ClientSettings::default()
         };
-        settings.add(&self.arguments, &self.read_key)?;
-        settings.add(&variables, &self.read_key)?;
+        settings.routes.authorities = self.authorities();
+        settings.routes.has_https_proxy =
+            routes::read_in_either_case("https_proxy", &self.variables).is_some();
+        settings.add(&self.arguments, self)?;
+        settings.add(&variables, self)?;
         settings.add_zone(&variables);
         if self.reads_user || settings.is_of_operator && !self.knows_zone(&settings) {
             self.add_files(&mut settings)?;
@@ -181,6 +193,10 @@ impl Sources {
 
     fn variable(&self, name: &str) -> Option<OsString> {
         (self.variables)(name).filter(|value| !is_blank(value))
+    }
+
+    fn authorities(&self) -> Option<String> {
+        Some(trim_pasted_value(&self.variable("TENURE_CA")?.to_string_lossy()).to_owned())
     }
 
     const fn knows_zone(&self, settings: &ClientSettings) -> bool {
@@ -198,7 +214,7 @@ impl Sources {
                 Found::File(file) => {
                     settings.warnings.extend_from_slice(&file.warnings);
                     if self.reads_user {
-                        settings.add_file(&file, &self.read_key)?;
+                        settings.add_file(&file, self)?;
                     }
                     files.push(*file);
                 }
@@ -242,26 +258,26 @@ impl Sources {
     /// During a rotation of the token key, the keys of one cluster name two authorities. So an
     /// address counts for more than a key.
     fn is_of_another_cluster(&self, file: &Layer, settings: &ClientSettings) -> bool {
-        let authority_in = |key: &str| Some(authority_in_api_key(key)?.to_string());
         let mut own = self.operator_authorities.clone().unwrap_or_default();
-        own.extend(settings.api_key().and_then(authority_in));
+        own.extend(settings.authority().map(|it| it.to_string()));
         if own.is_empty() || settings.addresses.is_any_in(&file.addresses) {
             return false;
         }
-        // The file's key may be for another account alone. Then its cluster is unknown.
-        let key = file.read_api_key(&self.read_key).ok().flatten();
-        let authority = key.as_deref().and_then(authority_in);
-        authority.is_some_and(|it| !own.contains(&it))
+        file.read_authority(self)
+            .is_some_and(|it| !own.contains(&it.to_string()))
     }
 }
 
-/// The settings that the [`Sources`] have given. Their serialized form contains the API key.
+/// The settings that the [`Sources`] have given. Their serialized form contains the credentials.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 pub struct ClientSettings {
     addresses: Addresses,
     addresses_origin: Option<Origin>,
     api_key: Option<ApiKey>,
     api_key_file: Option<PathBuf>,
+    pub(crate) certificate: Option<ClientCertificate>,
+    #[serde(default)]
+    pub(crate) routes: RouteSettings,
     zone: Option<String>,
     zone_origin: Option<Origin>,
     is_zone_optional: bool,
@@ -310,6 +326,32 @@ impl ClientSettings {
         if let Some(key) = key.filter(|it| authority_in_api_key(it).is_some()) {
             self.api_key = Some(ApiKey(key));
         }
+    }
+
+    /// The cluster that the API key or the client certificate names.
+    pub fn authority(&self) -> Option<AuthorityId> {
+        match &self.certificate {
+            Some(certificate) => certificate.authority(),
+            None => authority_in_api_key(self.api_key()?),
+        }
+    }
+
+    /// The dialer for the user of these settings. `None` without a valid API key or a certificate.
+    pub fn dialer(&self) -> Option<Dialer> {
+        Some(self.add_routes_to(match &self.certificate {
+            Some(certificate) => certificate.dialer(),
+            None if self.requires_tls() => Dialer::for_api_key(self.api_key()?)?.without_fallback(),
+            None => Dialer::for_api_key(self.api_key()?)?,
+        }))
+    }
+
+    /// Lets a dialer pass the proxies of these settings.
+    pub fn add_routes_to(&self, dialer: Dialer) -> Dialer {
+        dialer.or_routes(&self.routes.to_routes())
+    }
+
+    const fn has_credentials(&self) -> bool {
+        self.api_key.is_some() || self.certificate.is_some()
     }
 
     /// The zone of the locks.
@@ -370,17 +412,33 @@ impl ClientSettings {
     }
 
     /// Takes the settings that are still missing from a source, except for the zone.
-    fn add(&mut self, layer: &Layer, read_key: &KeyReader) -> io::Result<()> {
+    fn add(&mut self, layer: &Layer, sources: &Sources) -> io::Result<()> {
         if self.addresses_origin.is_none() && !layer.addresses.is_empty() {
             self.addresses = layer.addresses.clone();
             self.addresses_origin = Some(layer.origin.clone());
+            self.routes.addresses = match layer.origin {
+                _ if self.is_of_operator => Vec::new(),
+                // `tenure login` writes `urls` by itself, also for addresses that were no URLs.
+                Origin::Login(_) if !layer.addresses.endpoints.is_empty() => {
+                    layer.addresses.endpoints.clone()
+                }
+                _ => layer.addresses.all().cloned().collect(),
+            };
             self.requires_tls |= layer.addresses.all().any(|it| Options::is_https(it));
         } else if self.addresses.endpoints.is_empty() {
             // A URL may only tell the HTTP port of a balancer whose native port the login knows.
             self.addresses.endpoints = layer.addresses.endpoints_at_hosts_of(&self.addresses);
         }
-        if self.api_key.is_none() {
-            self.api_key = layer.read_api_key(read_key)?.map(ApiKey);
+        if self.routes.proxy.is_none() {
+            self.routes.proxy = layer.read_proxy(sources)?;
+        }
+        if !self.has_credentials() {
+            self.certificate = layer.read_certificate(sources)?;
+            self.routes.http_refusal = self
+                .certificate
+                .as_ref()
+                .map(|_| CERTIFICATE_AT_PROXY.to_owned());
+            self.api_key = layer.read_api_key(&sources.read_key)?.map(ApiKey);
             self.api_key_file = layer.api_key.as_ref().and_then(ApiKeySetting::regular_file);
         }
         self.discovery = self.discovery.or(layer.discovery);
@@ -389,25 +447,24 @@ impl ClientSettings {
 
     /// Like [`Self::add`], unless the file is about another cluster, or may be so because it does not list
     /// a loopback address that is in use.
-    fn add_file(&mut self, file: &Layer, read_key: &KeyReader) -> io::Result<()> {
+    fn add_file(&mut self, file: &Layer, sources: &Sources) -> io::Result<()> {
         let has_tls = file.addresses.all().any(|it| Options::is_https(it));
         let is_local_elsewhere = self.addresses.has_loopback_outside(&file.addresses);
-        let Some(own_key) = self.api_key().map(str::to_owned) else {
+        if !self.has_credentials() {
             if !is_local_elsewhere {
-                self.add(file, read_key)?;
+                self.add(file, sources)?;
                 self.is_tls_noted |= has_tls && self.api_key.is_some();
-                let is_listed = self.addresses.are_all_in(&file.addresses);
-                self.requires_tls |= self.api_key.is_some() && !is_listed;
+                if self.api_key.is_some() && !self.addresses.are_all_in(&file.addresses) {
+                    self.requires_tls = true;
+                    self.routes.http_refusal = Some(UNLISTED_PROXY.to_owned());
+                }
             }
             return Ok(());
-        };
-        // The file's key may be for another account alone. Then its cluster is unknown.
-        let is_same_cluster = || {
-            let key = file.read_api_key(read_key).ok()??;
-            Some(authority_in_api_key(&key) == authority_in_api_key(&own_key))
-        };
+        }
+        let own = self.authority();
+        let is_same_cluster = || Some(Some(file.read_authority(sources)?) == own);
         // An earlier version has issued such a key. Only the file tells that it needs TLS.
-        if has_tls && !is_key_for_tls(&own_key) {
+        if has_tls && !self.api_key().is_some_and(is_key_for_tls) {
             self.is_tls_noted |= is_same_cluster() == Some(true);
         }
         // During a rotation of the token key, the keys of one cluster name two authorities.
@@ -415,7 +472,7 @@ impl ClientSettings {
             && self.lacks_something_of(file)
             && (self.addresses.is_any_in(&file.addresses) || is_same_cluster() != Some(false))
         {
-            self.add(file, read_key)?;
+            self.add(file, sources)?;
         }
         Ok(())
     }
@@ -428,6 +485,7 @@ impl ClientSettings {
                     .endpoints_at_hosts_of(&self.addresses)
                     .is_empty()
             || self.discovery.is_none() && layer.discovery.is_some()
+            || self.routes.proxy.is_none() && layer.proxy.is_some()
     }
 }
 

@@ -93,7 +93,10 @@ pub(crate) fn parse_endpoint(text: &str) -> Result<String, String> {
     let address = tenure_client::Options::parse_endpoint(text)
         .map_err(|error| format!("{error}; write HOST, HOST:PORT or a URL: 127.0.0.1:7601"))?;
     Ok(match tenure_client::Options::is_https(text) {
-        true => format!("https://{address}"),
+        true => format!(
+            "https://{address}{}",
+            tenure_client::Options::url_path(text)
+        ),
         false => address.into(),
     })
 }

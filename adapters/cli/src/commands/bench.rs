@@ -41,6 +41,7 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::token::ApiKey;
+use tenure_core::client::CONNECT_TIMEOUT;
 use tenure_core::wire::client::SESSIONS_MAX;
 use tenure_rt::net::Dialer;
 use tenure_rt::signal::Signals;
@@ -162,6 +163,14 @@ pub(crate) struct BenchArgs {
     /// Compare servers with and without TLS, and measure the handshake.
     #[arg(long, conflicts_with_all = ["endpoints", "failover", "catch_up", "waiters", "listeners"])]
     pub(crate) tls: bool,
+    /// With --tls: compare direct connections with the tunnel instead.
+    #[arg(
+        long,
+        requires = "tls",
+        conflicts_with = "http",
+        hide_short_help = true
+    )]
+    pub(crate) tunnel: bool,
     /// Measure failover instead: kill the leader this many times, and stop it as often. Prints the time until a client
     /// of another server has its next lock. Then do the same to a follower, and print the longest cycle.
     #[arg(long, value_name = "TIMES", conflicts_with_all = ["endpoints", "contend", "http"],
@@ -248,6 +257,8 @@ async fn run_chosen_bench(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exi
         Box::new(waiter_listener_load::measure(bench).await?)
     } else if compare::is_requested(bench) {
         Box::new(compare::measure(bench).await?)
+    } else if bench.tunnel {
+        Box::new(tls_overhead::measure_tunnel(bench).await?)
     } else if bench.tls {
         Box::new(tls_overhead::measure(bench).await?)
     } else {
@@ -384,6 +395,8 @@ async fn measure_target(
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 enum ClientProtocol {
     Native,
+    /// The native protocol through the HTTP port.
+    Tunnel,
     Http,
     /// HTTP, as the gateway of etcd speaks it.
     EtcdGateway,
@@ -421,11 +434,15 @@ impl BenchClient {
             dialer, api_key, ..
         } = target;
         Ok(match target.protocol {
-            ClientProtocol::Native => Self::Native(
-                NativeClient::connect_with(dialer, api_key, at, keys)
-                    .await?
-                    .into(),
-            ),
+            ClientProtocol::Native | ClientProtocol::Tunnel => {
+                let stream = match target.protocol {
+                    ClientProtocol::Tunnel => {
+                        dialer.dial_tunnel(&at.to_string(), CONNECT_TIMEOUT).await?
+                    }
+                    _ => dialer.connect(at).await?,
+                };
+                Self::Native(NativeClient::start(stream, api_key, keys).await?.into())
+            }
             ClientProtocol::Http => Self::Http(
                 http_client::HttpClient::connect(dialer, api_key, at, key, number).await?,
             ),

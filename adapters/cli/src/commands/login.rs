@@ -1,8 +1,8 @@
 //! `login` and `logout`: the saved API key that later commands use.
 
 use crate::args::{env_var_unless_empty, parse_endpoint, parse_http_address};
-use crate::connect::credentials::{describe_dial_error, dialer_for};
-use crate::connect::probe::is_native_port;
+use crate::connect::credentials::describe_dial_error;
+use crate::connect::probe::{self, is_native_port};
 use crate::connect::saved_login::{
     self, LoginAddresses, SavedLogin, valid_addresses, write_private_file,
 };
@@ -52,7 +52,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     })?;
     let api_key = prompt_for_api_key()?;
     let settings = settings_for(&api_key, &login.at);
-    let dialer = dialer_for(&settings).ok_or_else(|| Exit::usage(NO_API_KEY))?;
+    let dialer = settings.dialer().ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let given = Vec::from_iter(login.at.iter().map(|it| Options::normalize_endpoint(it)));
     let (at, native) = split_http_and_native(&dialer, &settings, &given).await?;
     let me: MeBody = read_body(&fetch_json(&dialer, &at, &api_key, "/v1/me").await?)?;
@@ -61,19 +61,33 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
     let has_tls = authority.is_some();
     let mut servers = read_body::<ClusterBody>(&cluster)?.servers;
     servers.retain(|it| settings.discovery() != Some(false) || it.http == at);
-    let native = endpoints_to_save(&dialer, &at, native, &servers).await;
-    let http = http_addresses_to_save(&at, &servers, !native.own.is_empty());
-    let mut saved = SavedLogin::new(&api_key, native, &http, has_tls);
+    let is_proxy = |url: &&String| dialer.is_ingress(&Options::normalize_endpoint(url));
+    let proxy_url = login.at.iter().find(is_proxy);
+    let mut saved = if proxy_url.is_some() {
+        SavedLogin::for_proxies(&api_key, &login.at)
+    } else {
+        let native = endpoints_to_save(&dialer, &at, native, &servers).await;
+        let http = http_addresses_to_save(&at, &servers, !native.own.is_empty());
+        SavedLogin::new(&api_key, native, &http, has_tls)
+    };
     saved.keep_settings_of(&file);
     if let Some(zone) = &login.zone {
         check_zone(zone, &me).map_err(|reason| Exit::new(Code::NotPermitted, reason))?;
         saved.set_zone(zone);
     }
-    let curl = save_login(&file, &saved, &api_key, &at, authority)
-        .map_err(Exit::with_subject(Code::System, file.display()))?;
+    let curl = save_login(
+        &file,
+        &saved,
+        &api_key,
+        &at,
+        authority.filter(|_| proxy_url.is_none()),
+    )
+    .map_err(Exit::with_subject(Code::System, file.display()))?;
     report_settings(&me);
     // Every server's certificate has this name, and the file for curl maps it to `at`.
-    let url = if has_tls {
+    let url = if let Some(url) = proxy_url {
+        url.clone()
+    } else if has_tls {
         "https://tenure.internal".to_owned()
     } else {
         format!("http://{at}")
@@ -103,7 +117,12 @@ fn check_zone(zone: &str, me: &MeBody<'_>) -> Result<(), String> {
 /// Says what overrides the saved login, and names the zone of later commands unless `default` is the
 /// only choice.
 fn report_settings(me: &MeBody<'_>) {
-    let variables = ["TENURE_ENDPOINTS", "TENURE_URLS", "TENURE_ZONE"];
+    let variables = [
+        "TENURE_ENDPOINTS",
+        "TENURE_URLS",
+        "TENURE_ZONE",
+        "TENURE_CERT",
+    ];
     for name in variables.into_iter().filter_map(env_var_unless_empty) {
         if std::env::var_os(name).is_some() {
             eprintln!(
@@ -218,10 +237,20 @@ async fn endpoints_to_save(
     servers: &[NodeBody<'_>],
 ) -> LoginAddresses {
     let mut own = own_addresses(servers, |it| it.client.to_string());
-    if servers.iter().any(|server| server.http == at) {
-        return LoginAddresses {
-            given: Vec::new(),
-            own,
+    if let Some(server) = servers.iter().find(|server| server.http == at) {
+        let dialed = dialer
+            .dial_beside_http(at, &server.client, probe::TIMEOUT)
+            .await;
+        let needs_tunnel = dialed.is_ok_and(|it| it.is_tunnel());
+        return match needs_tunnel {
+            true => LoginAddresses {
+                given: own_addresses(servers, |it| it.http.to_string()),
+                own: Vec::new(),
+            },
+            false => LoginAddresses {
+                given: Vec::new(),
+                own,
+            },
         };
     }
     let check = |at: &String| {
@@ -244,6 +273,9 @@ async fn endpoints_to_save(
             given.retain(|at| !own.contains(at));
             return LoginAddresses { given, own };
         }
+    }
+    if given.is_empty() && dialer.dial_tunnel(at, probe::TIMEOUT).await.is_ok() {
+        given.push(at.to_owned());
     }
     if given.is_empty() {
         eprintln!(

@@ -1,6 +1,6 @@
 //! The state of all servers, as they report it (`GET /v1/servers`).
 
-use crate::connect::http;
+use crate::connect::{credentials, http};
 use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::read_body;
 use serde::Deserialize;
@@ -120,7 +120,7 @@ impl ClusterState {
 /// The state of all servers, as one of them reports it.
 async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
     // A slow name look-up must not count as a server that does not answer.
-    drop(tenure_rt::net::resolve_all(&http).await);
+    drop(credentials::dialer().resolve(&http).await);
     let view = http::get_from_any(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
     let view: ClusterState = read_body(&view)?;
     let is_other = |id: &String| cluster.is_some_and(|own| ClusterId::from_hex(id) != Some(own));

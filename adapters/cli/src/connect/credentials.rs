@@ -13,7 +13,7 @@ use tenure_client::settings::{ClientSettings, Origin, Sources};
 use tenure_client::{Members, Options, api_key_in};
 use tenure_core::base::ids::ClusterId;
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::{authority_in_api_key, is_key_for_tls, is_no_tls_error};
+use tenure_rt::tls::{is_key_for_tls, is_no_tls_error};
 use tenure_server::{RootAccess, RootError};
 
 static CREDENTIALS: OnceLock<Credentials> = OnceLock::new();
@@ -85,8 +85,8 @@ fn root_credentials(root: &Path, explicit: &[String], has_zone: bool) -> Result<
     let settings = settings.map_err(Exit::config)?;
     notes::set_settings(&settings);
     Ok(Credentials {
+        dialer: settings.add_routes_to(opened.dialer),
         settings,
-        dialer: opened.dialer,
         is_root: true,
         cluster: opened.cluster,
         authorities: opened.authorities,
@@ -114,10 +114,12 @@ fn rereadable_key_file(settings: &ClientSettings) -> Option<&Path> {
 
 fn user_credentials(settings: ClientSettings) -> Credentials {
     notes::set_settings(&settings);
-    let api_key = settings.api_key().unwrap_or_default();
     Credentials {
-        dialer: dialer_for(&settings).unwrap_or(Dialer::PLAIN),
-        authorities: authority_in_api_key(api_key)
+        dialer: settings
+            .dialer()
+            .unwrap_or_else(|| settings.add_routes_to(Dialer::PLAIN)),
+        authorities: settings
+            .authority()
             .iter()
             .map(ToString::to_string)
             .collect(),
@@ -127,22 +129,16 @@ fn user_credentials(settings: ClientSettings) -> Credentials {
     }
 }
 
-/// The dialer for the user of these settings. `None` if they have no valid API key.
-pub(crate) fn dialer_for(settings: &ClientSettings) -> Option<Dialer> {
-    let dialer = Dialer::for_api_key(settings.api_key()?)?;
-    Some(match settings.requires_tls() {
-        true => dialer.without_fallback(),
-        false => dialer,
-    })
-}
-
 /// Describes the error of a connection with these settings. If the server has no TLS, it adds why
 /// this client requires TLS, and the cure.
 pub(crate) fn describe_dial_error(error: &io::Error, settings: &ClientSettings) -> String {
     const MARKED: &str = "a server with TLS has issued the API key";
     let is_marked = settings.api_key().is_some_and(is_key_for_tls);
     let [reason, cure] = match (is_marked, settings.is_tls_noted()) {
-        _ if !is_no_tls_error(error) => return error.to_string(),
+        _ if !is_no_tls_error(error) => {
+            let advice = settings.add_routes_to(Dialer::PLAIN).advice_for(error);
+            return advice.map_or_else(|| error.to_string(), |it| format!("{error}. {it}"));
+        }
         (true, false) => [MARKED, "get a new key"],
         (true, true) => [MARKED, "run `tenure logout`, and get a new key"],
         (false, true) => [
@@ -243,7 +239,7 @@ fn on_members(members: Members) {
     if notes::set_members(&members)
         && let Some(Origin::Login(file)) = settings().addresses_origin()
     {
-        let authority = settings().api_key().and_then(authority_in_api_key);
+        let authority = settings().authority();
         saved_login::start_refresh(file.clone(), authority, members);
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tenure_client::{Client, Servers, codes};
 use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::Address;
-use tenure_rt::net::{Dialer, resolve_all};
+use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
 use tenure_server::client::{Download, is_answer_lost, send_to_host};
@@ -215,6 +215,15 @@ pub(crate) async fn fetch_shared_config(service: &ServiceArgs, path: &str) -> Re
 pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let endpoints = service.endpoints();
     let answers = probe::probe_until_answer(&endpoints).await;
+    let proxies = Vec::from_iter(
+        endpoints
+            .iter()
+            .filter(|it| credentials::dialer().is_ingress(it))
+            .cloned(),
+    );
+    if !proxies.is_empty() {
+        return Ok(proxies);
+    }
     let explicit = answers.iter().filter(|one| one.is_http);
     let explicit: Vec<String> = explicit.map(|one| one.endpoint.clone()).collect();
     let first = answers
@@ -252,6 +261,19 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         }
     }
     Ok(addresses)
+}
+
+/// Refuses a command that must ask each server, if a proxy has answered at one of these addresses.
+pub(crate) fn require_direct_connection(addresses: &[String]) -> Result<(), Exit> {
+    match addresses
+        .iter()
+        .find(|it| credentials::dialer().is_ingress(it))
+    {
+        Some(proxy) => Err(Exit::config(format!(
+            "this command needs a direct connection to the servers, and {proxy} is a proxy: set --endpoints to a server's own address"
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// The servers' own HTTP addresses. Without discovery, only those of servers among the `endpoints`.
@@ -331,8 +353,8 @@ struct Responsive {
 }
 
 async fn report_responsive(dialer: Dialer, name: String, sender: mpsc::Sender<Responsive>) {
-    let all_addresses = match resolve_all(&name).await {
-        Ok(found) if found.len() > 1 => found.iter().map(ToString::to_string).collect(),
+    let all_addresses = match dialer.resolve(&name).await {
+        Ok(found) if found.len() > 1 => found,
         Ok(_) => vec![name.clone()],
         Err(_) => return,
     };

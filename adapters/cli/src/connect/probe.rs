@@ -10,7 +10,7 @@ use tenure_client::{Client, Options, Servers};
 use tenure_core::base::ids::ClusterId;
 use tenure_core::base::value_parsers::Address;
 use tenure_core::wire::client::{ClientConnection, ServerMessage};
-use tenure_rt::net::{Dialer, Stream, resolve_all};
+use tenure_rt::net::{Dialer, Stream};
 use tenure_rt::sync::mpsc;
 use tenure_rt::tls::{AuthenticatedUser, is_other_cluster_error};
 use tenure_rt::{clock, spawn};
@@ -70,12 +70,9 @@ pub(crate) async fn probe_until_answer(endpoints: &[String]) -> Vec<EndpointAnsw
 
 /// Probes all addresses of a name at once, since the first one may be that of a server that hangs.
 async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
-    let found = clock::timeout(TIMEOUT, resolve_all(&endpoint)).await;
+    let found = clock::timeout(TIMEOUT, credentials::dialer().resolve(&endpoint)).await;
     let found = found.and_then(Result::ok).filter(|it| it.len() > 1);
-    let addresses = match found {
-        Some(found) => found.iter().map(ToString::to_string).collect(),
-        None => vec![endpoint.clone()],
-    };
+    let addresses = found.unwrap_or_else(|| vec![endpoint.clone()]);
     let (sender, mut receiver) = mpsc::channel(addresses.len());
     for address in addresses {
         let sender = sender.clone();
@@ -97,14 +94,30 @@ async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
 }
 
 async fn probe_address(endpoint: String, address: &str) -> EndpointAnswer {
-    let direct = probe_port(endpoint, address).await;
+    let dialer = credentials::dialer();
+    let dialed = dialer.dial_endpoint(address, TIMEOUT).await;
+    if dialer.is_ingress(address) {
+        return EndpointAnswer {
+            is_http: true,
+            ..probe_port(endpoint.clone(), &endpoint, dialed).await
+        };
+    }
+    let direct = probe_port(endpoint, address, dialed).await;
     let http = Address::parse(address).ok().filter(|_| direct.is_http);
     let Some(native) = http.as_ref().and_then(Options::native_beside) else {
         return direct;
     };
-    let beside = probe_port(native.to_string(), &native.to_string()).await;
+    let native = native.to_string();
+    let dialed = dialer.dial_beside_http(address, &native, TIMEOUT).await;
+    let is_tunnel = dialed.as_ref().is_ok_and(Stream::is_tunnel);
+    let beside = probe_port(
+        native.clone(),
+        if is_tunnel { address } else { &native },
+        dialed,
+    )
+    .await;
     let explained = |reason| {
-        if beside.lacks_credentials {
+        if beside.lacks_credentials || is_tunnel {
             return reason;
         }
         format!(
@@ -119,12 +132,16 @@ async fn probe_address(endpoint: String, address: &str) -> EndpointAnswer {
     }
 }
 
-async fn probe_port(endpoint: String, address: &str) -> EndpointAnswer {
+async fn probe_port(
+    endpoint: String,
+    address: &str,
+    dialed: std::io::Result<Stream>,
+) -> EndpointAnswer {
     let mut is_refused = false;
     let mut is_http = false;
     let mut cluster = None;
     let mut lacks_credentials = false;
-    let answer = match credentials::dialer().dial(address, TIMEOUT).await {
+    let answer = match dialed {
         Err(error) => {
             is_refused = error.kind() == ErrorKind::ConnectionRefused;
             lacks_credentials = is_other_cluster_error(&error);
@@ -231,7 +248,14 @@ async fn read_hello(stream: &mut Stream, input: &mut BytesMut) -> Option<Cluster
 }
 
 async fn discover_servers(endpoint: &str, if_silent: &str) -> Result<Servers, String> {
-    let options = credentials::apply_to_options(Options::new([endpoint]).patience(TIMEOUT));
+    // A tunnel takes three handshakes.
+    let patience = TIMEOUT
+        * if credentials::dialer().is_ingress(endpoint) {
+            3
+        } else {
+            1
+        };
+    let options = credentials::apply_to_options(Options::new([endpoint]).patience(patience));
     // The zone of the settings may not exist yet.
     let client = Client::connect(options.zone("")).map_err(|error| error.to_string())?;
     let servers = client.servers().await;
@@ -270,6 +294,8 @@ fn format_endpoint_failures(endpoints: &[String], answers: &[EndpointAnswer]) ->
                 "Set --endpoints or TENURE_ENDPOINTS to the address of a server. On a server, add --root PATH with its data directory. To try Tenure out, start one: tenure serve --dev"
             }
         };
+        let proxy = credentials::dialer().advice_for(&ErrorKind::ConnectionRefused.into());
+        let advice = join_with([advice].into_iter().chain(proxy), ". ");
         return format!("no server listens at {endpoints}. {advice}");
     }
     let each = answers.iter().map(|one| {

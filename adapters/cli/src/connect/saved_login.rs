@@ -65,6 +65,18 @@ impl SavedLogin {
         }
     }
 
+    /// A login with only these URLs, which no change of the members replaces.
+    pub(crate) fn for_proxies(api_key: &str, urls: &[String]) -> Self {
+        let only = |given: &[String]| LoginAddresses {
+            given: given.to_vec(),
+            own: Vec::new(),
+        };
+        Self {
+            urls: urls.to_vec(),
+            ..Self::new(api_key, only(urls), &only(&[]), true)
+        }
+    }
+
     /// Keeps what the user has added to the earlier login in this file, if it is for the same cluster.
     /// After a rotation of the token key, only the addresses show that.
     pub(crate) fn keep_settings_of(&mut self, file: &Path) {
@@ -78,7 +90,10 @@ impl SavedLogin {
                 || addresses.any(|at| self.has_address(at))
         });
         for (name, value) in earlier.unwrap_or_default().others {
-            self.others.entry(name).or_insert(value);
+            // The API key replaces a certificate.
+            if !name.starts_with("certificate") {
+                self.others.entry(name).or_insert(value);
+            }
         }
     }
 

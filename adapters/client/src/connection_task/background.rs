@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::client::{CONNECT_TIMEOUT, LatencyProbe};
-use tenure_rt::net::{Dialer, is_local, resolve_all};
+use tenure_rt::net::{Dialer, is_local};
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
 
@@ -23,11 +23,11 @@ const RESULTS_MAX: usize = 16;
 pub(super) enum Finished {
     Lookup {
         name: String,
-        addresses: io::Result<Vec<SocketAddr>>,
+        addresses: io::Result<Vec<String>>,
     },
     Probe {
         name: String,
-        reached: Option<SocketAddr>,
+        reached: Option<String>,
     },
 }
 
@@ -41,19 +41,21 @@ struct Lookups {
 
 /// The background work of one client.
 pub(super) struct Background {
+    resolver: Dialer,
     names: BTreeMap<String, Lookups>,
     sender: mpsc::Sender<Finished>,
     results: mpsc::Receiver<Finished>,
 }
 
 impl Background {
-    pub(super) fn new(endpoints: &[String]) -> Self {
+    pub(super) fn new(endpoints: &[String], resolver: Dialer) -> Self {
         let names = endpoints
             .iter()
-            .filter(|it| it.parse::<SocketAddr>().is_err());
+            .filter(|it| it.parse::<SocketAddr>().is_err() && !resolver.uses_proxy_for(it));
         let (sender, results) = mpsc::channel(RESULTS_MAX);
         Self {
             names: names.map(|it| (it.clone(), Lookups::default())).collect(),
+            resolver,
             sender,
             results,
         }
@@ -73,9 +75,10 @@ impl Background {
             }
             lookups.is_running = true;
             let name = name.clone();
+            let resolver = self.resolver.clone();
             let sender = self.sender.clone();
             drop(spawn(async move {
-                let addresses = resolve_all(&name).await;
+                let addresses = resolver.resolve(&name).await;
                 drop(sender.send(Finished::Lookup { name, addresses }).await);
             }));
         }
@@ -109,14 +112,15 @@ impl Background {
     }
 }
 
-async fn first_reached(name: &str, probe: &LatencyProbe, dialer: &Dialer) -> Option<SocketAddr> {
-    let addresses = clock::timeout(PROBE_LOOKUP_TIMEOUT, resolve_all(name)).await?;
+async fn first_reached(name: &str, probe: &LatencyProbe, dialer: &Dialer) -> Option<String> {
+    let addresses = clock::timeout(PROBE_LOOKUP_TIMEOUT, dialer.resolve(name)).await?;
     for address in addresses.ok()? {
         // A probe sends the API key, which must not leave this machine without TLS.
-        if !dialer.has_tls() && !is_local(address) {
+        if !dialer.has_tls() && !address.parse().is_ok_and(is_local) {
             continue;
         }
-        let round_trip = measure_round_trip(probe.restarted(), dialer.clone(), address.to_string());
+        let round_trip =
+            measure_round_trip(probe.restarted(), dialer.dial(&address, CONNECT_TIMEOUT));
         if round_trip.await.is_some() {
             return Some(address);
         }

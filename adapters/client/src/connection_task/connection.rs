@@ -1,8 +1,8 @@
 //! The connection of the client's task, from the request for it to its end.
 
-use super::api_key_file::{ApiKeyFile, KeyFuture};
 use super::background::{Background, Finished};
-use super::{BoxFuture, Driver};
+use super::credential_file::{Credential, CredentialFile, CredentialFuture};
+use super::{BoxFuture, Dialing, Driver};
 use bytes::BytesMut;
 use std::future::pending;
 use std::io;
@@ -25,13 +25,13 @@ enum ConnectionState {
     /// The name has had no addresses so far.
     Resolving(Attempt),
     /// The file of the API key is read before the server is dialed.
-    ReadingKey(Attempt, KeyFuture),
+    ReadingKey(Attempt, CredentialFuture),
     Connecting(LinkId, BoxFuture<io::Result<Stream>>),
     Up(LinkId, Box<Stream>),
 }
 
 pub(super) enum WakeReason {
-    KeyRead(Option<String>),
+    KeyRead(Option<Credential>),
     Connected(io::Result<Stream>),
     Exchanged(io::Result<Exchange>),
     Finished(Finished),
@@ -49,12 +49,12 @@ pub(super) struct DriverIo {
 }
 
 impl DriverIo {
-    pub(super) fn new(endpoints: &[String]) -> Self {
+    pub(super) fn new(endpoints: &[String], dialing: &Dialing) -> Self {
         Self {
             connection: ConnectionState::None,
             input: BytesMut::new(),
             output: BytesMut::new(),
-            background: Background::new(endpoints),
+            background: Background::new(endpoints, dialing.dialer(false)),
             timer: Box::pin(pending()),
             timer_at: HostTime::MAX,
         }
@@ -106,7 +106,7 @@ impl Driver {
             self.io.connection = ConnectionState::Resolving(attempt);
             return;
         }
-        match self.api_key_file.as_mut().map(ApiKeyFile::read) {
+        match self.credential_file.as_mut().map(CredentialFile::read) {
             Some(key) => self.io.connection = ConnectionState::ReadingKey(attempt, key),
             None => self.dial(&attempt),
         }
@@ -132,14 +132,12 @@ impl Driver {
     pub(super) fn on_background_finished(&mut self, finished: Finished) {
         match finished {
             Finished::Probe { name, reached } => {
-                let reached = reached.map(|address| address.to_string());
                 self.step_core(Input::Probed { name, reached });
             }
             Finished::Lookup {
                 name,
-                addresses: Ok(found),
-            } if !found.is_empty() => {
-                let addresses = found.iter().map(ToString::to_string).collect();
+                addresses: Ok(addresses),
+            } if !addresses.is_empty() => {
                 self.step_core(Input::Resolved { name, addresses });
             }
             Finished::Lookup { name, addresses } => {
@@ -153,15 +151,22 @@ impl Driver {
         }
     }
 
-    pub(super) fn on_key_read(&mut self, api_key: Option<String>) {
+    pub(super) fn on_key_read(&mut self, credential: Option<Credential>) {
         let state = std::mem::replace(&mut self.io.connection, ConnectionState::None);
         let ConnectionState::ReadingKey(attempt, _) = state else {
             unreachable!("only that state reads a key");
         };
-        if let (Some(api_key), Some(file)) = (api_key, &mut self.api_key_file) {
-            file.on_key_used(&api_key);
-            self.dialing.use_api_key(&api_key);
-            self.client.use_api_key(ApiKey(api_key));
+        if let Some(credential) = credential
+            && let Some(file) = &mut self.credential_file
+        {
+            file.on_used(&credential);
+            match credential {
+                Credential::Certificate(certificate) => self.dialing.use_certificate(&certificate),
+                Credential::ApiKey(api_key) => {
+                    self.dialing.use_api_key(&api_key);
+                    self.client.use_api_key(ApiKey(api_key));
+                }
+            }
         }
         self.dial(&attempt);
     }
@@ -188,6 +193,7 @@ impl Driver {
 
     fn on_connect_error(&mut self, link: LinkId, error: &io::Error) {
         tracing::debug!(%error, "a server can't be reached");
+        self.dialing.on_connect_error(error);
         self.on_link_down(link);
         let addresses = self.client.configured_address_count();
         if self

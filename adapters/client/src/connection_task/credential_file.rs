@@ -1,9 +1,10 @@
-//! The file of an API key, which may be replaced while the client runs.
+//! The file of an API key or a client certificate, which may be replaced while the client runs.
 //!
 //! A read may block forever, as on a hung network file system. So it never runs on the thread that
 //! renews locks, nor in the runtime's pool, for which the runtime waits when it ends.
 
-use crate::options::api_key_in;
+use crate::options::{Options, api_key_in};
+use crate::settings::{CertificateFiles, ClientCertificate};
 use std::future::pending;
 use std::path::PathBuf;
 use std::pin::Pin;
@@ -17,17 +18,37 @@ use tenure_rt::tls::authority_in_api_key;
 const FRESH_KEY_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// The result of a read of the file. `None` while the read runs.
-type ReadResult = watch::Receiver<Option<Result<String, String>>>;
+type ReadResult = watch::Receiver<Option<Result<Credential, String>>>;
 
 /// Gives the key for a new connection, or `None` if the client has none.
-pub(super) type KeyFuture = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
+pub(super) type CredentialFuture = Pin<Box<dyn Future<Output = Option<Credential>> + Send>>;
+
+#[derive(Clone, PartialEq)]
+pub(super) enum Credential {
+    ApiKey(String),
+    Certificate(ClientCertificate),
+}
+
+#[derive(Clone)]
+enum Source {
+    ApiKey(PathBuf),
+    Certificate(CertificateFiles),
+}
+
+impl Source {
+    fn read(&self) -> std::io::Result<Credential> {
+        match self {
+            Self::ApiKey(path) => api_key_in(path).map(Credential::ApiKey),
+            Self::Certificate(files) => files.read().map(Credential::Certificate),
+        }
+    }
+}
 
 /// The file, and the key that the client got from it.
-#[derive(Debug)]
-pub(super) struct ApiKeyFile {
-    path: PathBuf,
+pub(super) struct CredentialFile {
+    source: Source,
     /// The newest key that the client knows.
-    current_key: Option<String>,
+    current: Option<Credential>,
     poll_interval: Duration,
     next_poll: HostTime,
     last_read: Option<ReadResult>,
@@ -35,38 +56,47 @@ pub(super) struct ApiKeyFile {
     poll: Option<ReadResult>,
 }
 
-impl ApiKeyFile {
-    /// `initial_key` serves until the file is read. It may be empty.
-    pub(super) fn new(path: PathBuf, initial_key: &str, poll_interval: Duration) -> Self {
-        Self {
-            path,
-            current_key: (!initial_key.is_empty()).then(|| initial_key.to_owned()),
-            poll_interval,
-            next_poll: clock::now().plus(poll_interval),
+impl CredentialFile {
+    /// `None` if the options name no file. What they have from it serves until it is read.
+    pub(super) fn new(options: &Options) -> Option<Self> {
+        let api_key = Some(options.settings.api_key.0.clone()).filter(|it| !it.is_empty());
+        Some(Self {
+            source: match &options.certificate {
+                Some(certificate) => Source::Certificate(certificate.files().clone()),
+                None => Source::ApiKey(options.api_key_file.clone()?),
+            },
+            current: options
+                .certificate
+                .clone()
+                .map(Credential::Certificate)
+                .or(api_key.map(Credential::ApiKey)),
+            poll_interval: options.key_poll_interval,
+            next_poll: clock::now().plus(options.key_poll_interval),
             last_read: None,
             poll: None,
-        }
+        })
     }
 
     /// Reads the key for a new connection. If the file is slow or unreadable, the previous key serves.
-    pub(super) fn read(&mut self) -> KeyFuture {
+    pub(super) fn read(&mut self) -> CredentialFuture {
         let mut read = self.start_read();
-        let previous = self.current_key.clone();
+        let previous = self.current.clone();
         Box::pin(async move {
             let result = match previous {
                 None => Some(await_read(&mut read).await),
                 Some(_) => clock::timeout(FRESH_KEY_TIMEOUT, await_read(&mut read)).await,
             };
             let result = result.unwrap_or_else(|| Err("its file does not answer".to_owned()));
-            let key =
-                result.inspect_err(|error| tracing::warn!("the API key can't be read: {error}"));
+            let key = result.inspect_err(|error| {
+                tracing::warn!("the certificate or API key can't be read: {error}")
+            });
             key.ok().or(previous)
         })
     }
 
     /// Records the key that a new connection uses.
-    pub(super) fn on_key_used(&mut self, key: &str) {
-        self.current_key = Some(key.to_owned());
+    pub(super) fn on_used(&mut self, key: &Credential) {
+        self.current = Some(key.clone());
     }
 
     /// Starts a read, unless one runs already.
@@ -77,16 +107,15 @@ impl ApiKeyFile {
             return running.clone();
         }
         let (sender, receiver) = watch::channel(None);
-        let path = self.path.clone();
-        let read =
-            move || sender.send_replace(Some(api_key_in(&path).map_err(|it| it.to_string())));
+        let source = self.source.clone();
+        let read = move || sender.send_replace(Some(source.read().map_err(|it| it.to_string())));
         let thread = std::thread::Builder::new().name("api-key-file".to_owned());
         drop(thread.spawn(read)); // a failure closes the channel
         self.last_read.insert(receiver).clone()
     }
 }
 
-async fn await_read(read: &mut ReadResult) -> Result<String, String> {
+async fn await_read(read: &mut ReadResult) -> Result<Credential, String> {
     let result = read.wait_for(Option::is_some).await;
     let result = result.ok().and_then(|result| result.clone());
     result.unwrap_or_else(|| Err("no thread can be started".to_owned()))
@@ -94,7 +123,7 @@ async fn await_read(read: &mut ReadResult) -> Result<String, String> {
 
 /// Waits until the file has another key than the last connection used. Dropping the future loses
 /// nothing.
-pub(super) async fn wait_until_replaced(file: &mut Option<ApiKeyFile>) {
+pub(super) async fn wait_until_replaced(file: &mut Option<CredentialFile>) {
     let Some(file) = file else {
         return pending().await;
     };
@@ -105,9 +134,11 @@ pub(super) async fn wait_until_replaced(file: &mut Option<ApiKeyFile>) {
         file.poll = None;
         file.next_poll = clock::now().plus(file.poll_interval);
         // A file that is being written may have a part of the key.
-        let found = found.filter(|key| authority_in_api_key(key).is_some());
-        if found.is_some() && found != file.current_key {
-            file.current_key = found;
+        let found = found.filter(
+            |it| !matches!(it, Credential::ApiKey(key) if authority_in_api_key(key).is_none()),
+        );
+        if found.is_some() && found != file.current {
+            file.current = found;
             return;
         }
     }

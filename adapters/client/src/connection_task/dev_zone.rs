@@ -101,7 +101,7 @@ impl Driver {
         (self.listeners.on_warning)(&fallback.warning);
         self.zone.send_replace(String::new());
         self.outputs.clear();
-        self.io = DriverIo::new(&fallback.settings.endpoints);
+        self.io = DriverIo::new(&fallback.settings.endpoints, &self.dialing);
         let client = Client::new(fallback.settings, fallback.seed, lease_clock::now());
         self.client = match fallback.resumed {
             Some(session) => client.with_resumed_session(session),

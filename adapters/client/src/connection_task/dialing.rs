@@ -2,11 +2,13 @@
 
 use super::BoxFuture;
 use crate::options::Options;
+use crate::settings::ClientCertificate;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use tenure_core::base::value_parsers::Address;
 use tenure_core::client::CONNECT_TIMEOUT;
-use tenure_rt::net::{Dialer, Stream};
+use tenure_rt::net::{Dialer, RouteError, Routes, Stream};
 use tenure_rt::tls::authority_in_api_key;
 
 /// The first bytes of an answer over HTTP.
@@ -17,6 +19,10 @@ const KNOWN_PORTS_MAX: usize = 256;
 /// How one client connects.
 pub(super) struct Dialing {
     dialer: Dialer,
+    routes: Arc<Routes>,
+    /// What the user can do about the last failure, and whether a warning has said so.
+    advice: Option<String>,
+    has_advised: bool,
     /// Whether the program has chosen the dialer. Otherwise it follows from the API key.
     is_chosen: bool,
     requires_tls: bool,
@@ -34,6 +40,13 @@ impl Dialing {
     pub(super) fn new(options: &Options) -> Self {
         let mut dialing = Self {
             dialer: options.dialer.clone().unwrap_or(Dialer::PLAIN),
+            routes: options
+                .dialer
+                .as_ref()
+                .and_then(Dialer::routes)
+                .unwrap_or_else(|| options.routes.to_routes()),
+            advice: None,
+            has_advised: false,
             is_chosen: options.dialer.is_some(),
             requires_tls: options.requires_tls,
             has_malformed_key: false,
@@ -41,7 +54,10 @@ impl Dialing {
             native: BTreeMap::new(),
             unknown_port: None,
         };
-        dialing.protect(&options.settings.api_key.0);
+        match &options.certificate {
+            Some(certificate) => dialing.use_certificate(certificate),
+            None => dialing.protect(&options.settings.api_key.0),
+        }
         dialing
     }
 
@@ -62,6 +78,10 @@ impl Dialing {
         self.protect(api_key);
     }
 
+    pub(super) fn use_certificate(&mut self, certificate: &ClientCertificate) {
+        self.dialer = certificate.dialer().or_routes(&self.routes);
+    }
+
     fn protect(&mut self, api_key: &str) {
         let is_open = !self.is_chosen && !self.dialer.has_tls();
         let dialer = Dialer::for_api_key(api_key).filter(|_| is_open);
@@ -69,7 +89,8 @@ impl Dialing {
         self.has_malformed_key = is_open && dialer.is_none() && is_meant_as_key;
         let dialer = dialer
             .unwrap_or_else(|| self.dialer.clone())
-            .protecting(api_key);
+            .protecting(api_key)
+            .or_routes(&self.routes);
         self.dialer = match self.requires_tls {
             true => dialer.without_fallback(),
             false => dialer,
@@ -83,9 +104,42 @@ impl Dialing {
         }
     }
 
-    /// The address to dial for this one.
-    pub(super) fn native_address(&self, address: &str) -> String {
-        self.native.get(address).map_or(address, |it| it).to_owned()
+    /// Connects in the way that earlier answers at this address have shown.
+    pub(super) fn connect(&self, address: &str, is_learned: bool) -> BoxFuture<io::Result<Stream>> {
+        let native = self
+            .native
+            .get(address)
+            .filter(|it| *it != address)
+            .cloned();
+        let address = address.to_owned();
+        let dialer = self.dialer(is_learned);
+        Box::pin(async move {
+            match native {
+                Some(native) => {
+                    dialer
+                        .dial_beside_http(&address, &native, CONNECT_TIMEOUT)
+                        .await
+                }
+                None => dialer.dial_endpoint(&address, CONNECT_TIMEOUT).await,
+            }
+        })
+    }
+
+    /// A program that has chosen the dialer, such as `tenure`, diagnoses it by itself.
+    pub(super) fn on_connect_error(&mut self, error: &io::Error) {
+        let advice = self
+            .dialer
+            .advice_for(error)
+            .map(|it| format!("{error}. {it}"));
+        let advice = advice.or_else(|| RouteError::of(error).map(ToString::to_string));
+        self.advice = advice.filter(|_| !self.is_chosen && !self.has_advised);
+    }
+
+    /// The warning for a call that has failed, once in an outage.
+    pub(super) fn take_advice(&mut self) -> Option<String> {
+        let advice = self.advice.take()?;
+        self.has_advised = true;
+        Some(format!("a server can't be reached: {advice}"))
     }
 
     pub(super) fn dial(
@@ -98,14 +152,14 @@ impl Dialing {
         if self.lacks_authority() || self.has_malformed_key {
             return Box::pin(async { Err(io::Error::other("TLS needs a valid API key")) });
         }
-        let address = self.native_address(address);
         tracing::debug!(%address, "connecting");
-        let dialer = self.dialer(is_learned);
-        Box::pin(async move { dialer.dial(&address, CONNECT_TIMEOUT).await })
+        self.connect(address, is_learned)
     }
 
     /// Notes that the last dial has succeeded. Returns the first bytes to send.
     pub(super) fn on_connected(&mut self, stream: &Stream) -> &'static [u8] {
+        self.advice = None;
+        self.has_advised = false;
         self.has_seen_tls |= stream.has_tls();
         match self.unknown_port {
             Some(_) => Options::PORT_PROBE,

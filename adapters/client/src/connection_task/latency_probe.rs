@@ -8,7 +8,7 @@ use std::future::pending;
 use std::ops::ControlFlow;
 use std::time::Duration;
 use tenure_core::client::{CONNECT_TIMEOUT, Client, Input, LatencyProbe};
-use tenure_rt::net::Dialer;
+use tenure_rt::net::Stream;
 use tenure_rt::{clock, spawn};
 
 /// How long the measurement of one server may take.
@@ -72,11 +72,9 @@ fn measure_all_endpoints(
     dialing: &Dialing,
 ) -> BoxFuture<BTreeMap<String, Duration>> {
     let start = |address: String| {
-        let native = dialing.native_address(&address);
         let task = spawn(measure_round_trip(
             client.new_probe(),
-            dialing.dialer(false),
-            native,
+            dialing.connect(&address, false),
         ));
         (address, task)
     };
@@ -95,15 +93,17 @@ fn measure_all_endpoints(
 /// `None` if the server does not answer in time, or cannot serve the client.
 pub(super) async fn measure_round_trip(
     probe: LatencyProbe,
-    dialer: Dialer,
-    endpoint: String,
+    connecting: impl Future<Output = std::io::Result<Stream>>,
 ) -> Option<Duration> {
-    clock::timeout(TIMEOUT, run_probe(probe, dialer, endpoint)).await?
+    clock::timeout(TIMEOUT, async {
+        run_probe(probe, connecting.await.ok()?).await
+    })
+    .await?
 }
 
-async fn run_probe(mut probe: LatencyProbe, dialer: Dialer, endpoint: String) -> Option<Duration> {
-    let mut stream = dialer.dial(&endpoint, CONNECT_TIMEOUT).await.ok()?;
-    let (mut input, mut output) = (BytesMut::new(), BytesMut::new());
+async fn run_probe(mut probe: LatencyProbe, mut stream: Stream) -> Option<Duration> {
+    let mut input = BytesMut::new();
+    let mut output = BytesMut::new();
     while stream.read(&mut input).await.ok()? > 0 {
         if let ControlFlow::Break(round_trip) = probe.read(clock::now(), &mut input, &mut output) {
             return round_trip;

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
+use tenure_rt::net::RouteError;
 
 /// Counts refused connections until a server answers.
 #[derive(Debug)]
@@ -37,6 +38,9 @@ impl UnreachableDetector {
     ) -> bool {
         self.refusal_count = match error.kind() {
             io::ErrorKind::ConnectionRefused => self.refusal_count + 1,
+            _ if RouteError::of(error).is_some_and(RouteError::is_permanent) => {
+                self.refusal_count + 1
+            }
             // A name may have an address for IPv6 on a machine without it.
             io::ErrorKind::AddrNotAvailable => self.refusal_count,
             _ => 0,

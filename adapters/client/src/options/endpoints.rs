@@ -40,6 +40,14 @@ impl Options {
         Self::parse_endpoint(text).map_or_else(|_| text.to_owned(), String::from)
     }
 
+    /// The path of a URL, without a slash at its end.
+    pub fn url_path(url: &str) -> &str {
+        let (_, rest) = trim_pasted_value(url).split_once("://").unwrap_or_default();
+        let rest = rest.split(['?', '#']).next().unwrap_or(rest);
+        rest.trim_start_matches(|it| it != '/')
+            .trim_end_matches('/')
+    }
+
     /// The usual native address of a server with this HTTP address: the next port, or the default one if
     /// HTTP has its standard port.
     pub fn native_beside(http: &Address) -> Option<Address> {

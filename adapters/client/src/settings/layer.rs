@@ -1,6 +1,8 @@
 //! The settings of one source.
 
-use super::{KeyReader, NO_API_KEY, Origin};
+use super::{
+    CertificateFiles, ClientCertificate, KeyReader, NO_API_KEY, Origin, ProxySetting, Sources,
+};
 use crate::options::Options;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
@@ -10,16 +12,19 @@ use std::path::{Path, PathBuf};
 use tenure_core::base::value_parsers::{
     Address, decode_text, may_be_secret, parse_bool, trim_pasted_value,
 };
-use tenure_rt::tls::authority_in_api_key;
+use tenure_rt::tls::{AuthorityId, authority_in_api_key};
 use toml::{Table, Value};
 
 /// Each setting, by its name in a file and its variable.
-const SETTINGS: [(&str, &str); 5] = [
+const SETTINGS: [(&str, &str); 8] = [
     ("endpoints", "TENURE_ENDPOINTS"),
     ("urls", "TENURE_URLS"),
     ("api_key", "TENURE_API_KEY"),
     ("zone", "TENURE_ZONE"),
     ("discovery", "TENURE_DISCOVERY"),
+    ("proxy", "TENURE_PROXY"),
+    ("certificate", "TENURE_CERT"),
+    ("certificate_key", "TENURE_CERT_KEY"),
 ];
 
 const EMPTY_ZONE: &str = "`zone` is empty, and is ignored: write the name of a zone, or remove it";
@@ -91,7 +96,7 @@ pub(super) enum ApiKeySetting {
 impl ApiKeySetting {
     /// Reads a key or `@FILE`. A relative path counts from `folder`.
     pub(super) fn parse(text: &str, folder: &Path) -> Option<Self> {
-        let text = Some(trim_pasted_value(text)).filter(|text| !text.is_empty())?;
+        let text = unless_blank(text)?;
         Some(match text.strip_prefix('@') {
             Some(file) => Self::File(in_home(file).unwrap_or_else(|| folder.join(file))),
             None => Self::Key(text.to_owned()),
@@ -113,6 +118,9 @@ pub(super) struct Layer {
     pub(super) api_key: Option<ApiKeySetting>,
     pub(super) zone: Option<String>,
     pub(super) discovery: Option<bool>,
+    pub(super) proxy: Option<String>,
+    certificate: Option<PathBuf>,
+    certificate_key: Option<PathBuf>,
     pub(super) warnings: Vec<String>,
 }
 
@@ -124,6 +132,9 @@ impl Layer {
             api_key: None,
             zone: None,
             discovery: None,
+            proxy: None,
+            certificate: None,
+            certificate_key: None,
             warnings: Vec::new(),
         }
     }
@@ -167,6 +178,9 @@ impl Layer {
             "endpoints" => self.addresses.endpoints = parse_addresses(value)?,
             "urls" => self.addresses.urls = parse_addresses(value)?,
             "api_key" => self.api_key = ApiKeySetting::parse(text()?, folder),
+            "proxy" => self.proxy = unless_blank(text()?).map(str::to_owned),
+            "certificate" => self.certificate = parse_path(text()?, folder)?,
+            "certificate_key" => self.certificate_key = parse_path(text()?, folder)?,
             "zone" => {
                 let zone = trim_pasted_value(text()?);
                 match zone.is_empty() {
@@ -196,12 +210,72 @@ impl Layer {
         Ok(())
     }
 
+    /// How the user knows a setting of this source.
+    fn subject(&self, name: &str) -> String {
+        let variable = SETTINGS
+            .iter()
+            .find(|(known, _)| *known == name)
+            .map_or(name, |(_, it)| it);
+        self.origin.file().map_or_else(
+            || variable.to_owned(),
+            |file| format!("{}: `{name}`", file.display()),
+        )
+    }
+
+    pub(super) fn read_proxy(&self, sources: &Sources) -> io::Result<Option<ProxySetting>> {
+        let parsed = self
+            .proxy
+            .as_ref()
+            .map(|it| ProxySetting::parse(it, &sources.variables));
+        parsed
+            .transpose()
+            .map_err(|reason| invalid(self.subject("proxy"), reason))
+    }
+
+    pub(super) fn read_certificate(
+        &self,
+        sources: &Sources,
+    ) -> io::Result<Option<ClientCertificate>> {
+        let subject = self.subject("certificate");
+        let Some(certificate) = self.certificate.clone() else {
+            return match self.certificate_key {
+                Some(_) => Err(invalid(
+                    subject,
+                    "it is missing, but its key is set: set both or neither",
+                )),
+                None => Ok(None),
+            };
+        };
+        if self.api_key.is_some() {
+            return Err(invalid(
+                subject,
+                "an API key is set too: remove one of them",
+            ));
+        }
+        let files = CertificateFiles {
+            certificate,
+            key: self.certificate_key.clone(),
+            authorities: sources.authorities(),
+        };
+        files
+            .read()
+            .map(Some)
+            .map_err(|error| invalid(subject, error))
+    }
+
+    /// The cluster of this source's credentials. It is unknown if those are for another account alone.
+    pub(super) fn read_authority(&self, sources: &Sources) -> Option<AuthorityId> {
+        match self.read_api_key(&sources.read_key).ok()? {
+            Some(key) => authority_in_api_key(&key),
+            None => self.read_certificate(sources).ok()??.authority(),
+        }
+    }
+
     /// The API key of this source. Only a program's own argument may have another form than usual.
     pub(super) fn read_api_key(&self, read: &KeyReader) -> io::Result<Option<String>> {
         let subject = match &self.origin {
             Origin::Arguments => "the API key".to_owned(),
-            Origin::Variables => "TENURE_API_KEY".to_owned(),
-            Origin::Login(file) | Origin::Machine(file) => format!("{}: `api_key`", file.display()),
+            _ => self.subject("api_key"),
         };
         let key = match &self.api_key {
             None => return Ok(None),
@@ -227,6 +301,19 @@ fn setting_inside(value: &Value) -> Option<&str> {
             }
         }),
     }
+}
+
+fn unless_blank(text: &str) -> Option<&str> {
+    Some(trim_pasted_value(text)).filter(|text| !text.is_empty())
+}
+
+fn parse_path(text: &str, folder: &Path) -> Result<Option<PathBuf>, &'static str> {
+    // An error about such a file would show the private key.
+    if text.contains("-----BEGIN") {
+        return Err("write the name of a file, and not its content");
+    }
+    let file = unless_blank(text).map(|it| it.trim_start_matches('@'));
+    Ok(file.map(|file| in_home(file).unwrap_or_else(|| folder.join(file))))
 }
 
 /// The path that begins with `~/`. No shell expands that after `@`, or in a file.

@@ -72,6 +72,9 @@ fn print_config(config: &Value) -> Result<(), Exit> {
     if let Some(ms) = config["election_timeout_ms"].as_u64() {
         print::print_line(format!("election_timeout {ms} ms"))?;
     }
+    if let Some(is_on) = config["tunnel"].as_bool() {
+        print::print_line(if is_on { "tunnel on" } else { "tunnel off" })?;
+    }
     if let left @ Some(_) = config["freeze_ms"].as_u64() {
         print::print_line(format!("freeze {} left", format_optional_duration(left)))?;
     }

@@ -114,6 +114,7 @@ async fn recommend_token_key_rotation(gone: u64, service: &ServiceArgs) {
 /// addresses.
 async fn join_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let known = http::discover_addresses(service).await?;
+    http::require_direct_connection(&known)?;
     let state = ClusterState::fetch(&known).await.unwrap_or_default();
     let running = state.servers.into_iter().filter(|it| it.status.is_some());
     let running = Vec::from_iter(running.map(|it| it.http));

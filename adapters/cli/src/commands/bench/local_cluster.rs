@@ -120,7 +120,8 @@ impl LocalCluster {
         let at = own.endpoints(ClientProtocol::Native)[0];
         let paths = ["bench/first".to_owned()];
         let silent = |error| Exit::new(Code::NoService, error);
-        let first = NativeClient::connect_with(&own.dialer, &ApiKey::default(), at, &paths).await;
+        let stream = own.dialer.connect(at).await.map_err(silent)?;
+        let first = NativeClient::start(stream, &ApiKey::default(), &paths).await;
         let held = first
             .map_err(silent)?
             .lock_and_release()

@@ -13,7 +13,7 @@ use tenure_core::protocol::command::{self, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::wire::client::{ClientConnection, Response, ServerMessage};
-use tenure_rt::net::{Dialer, Stream};
+use tenure_rt::net::Stream;
 
 /// Longer than any run.
 const SESSION_TTL_MS: u64 = 3_600_000;
@@ -71,23 +71,21 @@ impl Session {
 
 impl NativeClient {
     pub(super) async fn connect(endpoint: SocketAddr, path: &str) -> io::Result<Self> {
-        Self::connect_with(
-            &Dialer::PLAIN,
+        Self::start(
+            Stream::connect(endpoint).await?,
             &ApiKey::default(),
-            endpoint,
             &[path.to_owned()],
         )
         .await
     }
 
     /// `paths` has the lock of each client.
-    pub(super) async fn connect_with(
-        dialer: &Dialer,
+    pub(super) async fn start(
+        stream: Stream,
         ApiKey(api_key): &ApiKey,
-        endpoint: SocketAddr,
         paths: &[String],
     ) -> io::Result<Self> {
-        let mut conn = BenchConnection::connect(dialer, endpoint).await?;
+        let mut conn = BenchConnection::start(stream).await?;
         if !api_key.is_empty() {
             conn.codec
                 .authenticate(request_id(0), api_key, &mut conn.output);
@@ -155,9 +153,9 @@ struct BenchConnection {
 }
 
 impl BenchConnection {
-    async fn connect(dialer: &Dialer, endpoint: SocketAddr) -> io::Result<Self> {
+    async fn start(stream: Stream) -> io::Result<Self> {
         let mut conn = Self {
-            stream: dialer.connect(endpoint).await?,
+            stream,
             codec: ClientConnection::default(),
             input: BytesMut::new(),
             output: BytesMut::new(),
@@ -225,7 +223,7 @@ impl BenchConnection {
 
 /// The last log position that a server has applied, asked on a separate connection.
 pub(super) async fn fetch_applied_slot(endpoint: SocketAddr) -> io::Result<u64> {
-    let mut conn = BenchConnection::connect(&Dialer::PLAIN, endpoint).await?;
+    let mut conn = BenchConnection::start(Stream::connect(endpoint).await?).await?;
     match conn
         .call(&RetryIdentity::None, &ClientRequest::Servers)
         .await?

@@ -36,6 +36,18 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
     })
 }
 
+pub(super) async fn measure_tunnel(bench: &BenchArgs) -> Result<Comparison, Exit> {
+    let own = LocalCluster::start_with_tls(bench).await?;
+    measure_in_turns(
+        bench,
+        &[
+            ("TLS", ClientProtocol::Native, &own),
+            ("tunnel", ClientProtocol::Tunnel, &own),
+        ],
+    )
+    .await
+}
+
 /// The CPU time that the servers spent on a cycle.
 fn cpu_ns_per_cycle(counted: &Measurement) -> u64 {
     let cycles = u128::from(counted.samples.count().max(1));

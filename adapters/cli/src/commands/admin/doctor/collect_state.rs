@@ -30,6 +30,9 @@ const GROUP: &str = "endpoints";
 
 pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
     let answers = probe::probe_all(&service.endpoints()).await;
+    if let Err(exit) = http::require_direct_connection(&service.endpoints()) {
+        return vec![no_cluster_state_error(exit)];
+    }
     // The first answer decides which cluster is checked.
     let first = answers
         .iter()
@@ -81,6 +84,10 @@ fn endpoint_removal_advice(service: &ServiceArgs, working: &str) -> String {
 
 fn no_cluster_state_error(exit: Exit) -> Check {
     let (summary, fix) = match exit.code {
+        Code::Config => (
+            "the servers can't be checked through a proxy",
+            "run this command on a machine that reaches the servers",
+        ),
         Code::NoService => (
             "no server answers over HTTP",
             "run this command on a machine that reaches the HTTP ports of the servers, or set TENURE_URLS to that of their load balancer",

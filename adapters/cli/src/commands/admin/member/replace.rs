@@ -74,6 +74,7 @@ async fn replace_by_invitation(
         return Err(already_replacing_error(old, next));
     }
     let addresses = http::discover_addresses(service).await?;
+    http::require_direct_connection(&addresses)?;
     let servers = ClusterState::fetch(&addresses).await?;
     ensure_server_is_down((id, str_or_empty(&old["http"])), &servers, addresses).await?;
     // The invitation comes first, since it needs the greater permission.
