@@ -371,11 +371,11 @@ fn locks_and_pools(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --dev");
     let key = shell.run("tenure user add ann --allow 'lock *'", "");
     shell.set("tnr_5f0c…_20cd…", key.trim());
-    shell.set("locks.example", "127.0.0.1");
+    shell.set("https://locks.example", "127.0.0.1");
     shell.set("./backup.sh", "true");
     shell.set("./repair.sh", "true");
     let blocks = [
-        "login locks.example\n$ tenure whoami",
+        "login https://locks.example\n$ tenure whoami",
         "lock backup/files",
         ">report.token",
         "verify staging/2",

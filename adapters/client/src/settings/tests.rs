@@ -274,3 +274,23 @@ fn a_login_that_is_ignored_for_lack_of_home_gets_a_warning() {
     machine.write(".config/tenure/client.toml", "zone = 'prod'");
     assert!(read()[0].contains("HOME is not set"));
 }
+
+#[test]
+fn no_password_of_a_proxy_is_shown() {
+    let files = Machine::new("", "proxy = 'http://ann:sesame@gate:3128'");
+    let options = Options::new(["a"]).or_settings(&files.read(&[("API_KEY", KEY)]));
+    let shown = format!(
+        "{options:?} {}",
+        files.error(&[("PROXY", "socks://ann:sesame@gate")])
+    );
+    assert!(
+        shown.contains("gate:3128") && !shown.contains("sesame"),
+        "{shown}"
+    );
+}
+
+#[test]
+fn the_urls_that_a_login_has_added_allow_no_other_authority() {
+    let files = Machine::new(&login("endpoints = 'a:7601'\nurls = 'https://a:7600'"), "");
+    assert_eq!(files.read(&[]).routes.addresses, ["a:7601"]);
+}

@@ -16,6 +16,7 @@ mod key_exchange;
 mod operator_certs;
 mod pinned_clients;
 mod rotation;
+mod tunnel;
 
 fn authority(byte: u8) -> Authorities {
     Authorities::from_secrets(&Secrets::new([byte; 32])).expect("the key is good")

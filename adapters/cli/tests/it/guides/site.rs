@@ -125,6 +125,7 @@ impl Site {
     fn with_own_cluster(&self, script: &str, key: &str, endpoint: SocketAddr) -> String {
         let config = self.members.config_file(1);
         let script = script
+            .replace("https://locks.example", &endpoint.to_string())
             .replace("locks.example:7601", &endpoint.to_string())
             .replace("/var/lib/tenure", &config.to_string_lossy())
             .replace("/usr/bin/tenure", "tenure")

@@ -1,4 +1,4 @@
-//! The document that the webhook posts (`docs/operate/load-balancers.md`).
+//! The document that the webhook posts (`docs/operate/webhook.md`).
 
 use crate::notify::server_state::{ServerState, Stage};
 use serde::Serialize;
