@@ -54,7 +54,7 @@ class Network:
         self._listeners: list[asyncio.Server] = []
         self._connections: set[_Connection] = set()
         self._silent: set[int] = set()
-        self._answer_delay = 0.0
+        self._answer_delays: dict[int, float] = {}
         self._effect: Callable[[], Awaitable[object]] | None = None
         self._is_withholding = False
         self._is_keeping = False
@@ -113,8 +113,9 @@ class Network:
                 await self._look_for_effect()
             while connection in self._connections and self._is_blocked(connection, is_answer):
                 await self._changed.wait()
-            if is_answer and not data and self._answer_delay:
-                await asyncio.sleep(self._answer_delay)  # the end must not overtake the last bytes
+            delay = self._answer_delays.get(connection.server, 0) if is_answer else 0
+            if delay and not data:
+                await asyncio.sleep(delay)  # the end must not overtake the last bytes
             if not data or connection not in self._connections or sink.is_closing():
                 sink.close()
                 return
@@ -122,8 +123,8 @@ class Network:
                 self.last_used = connection.server
             else:
                 self.last_asked = connection.server
-            if is_answer and self._answer_delay:
-                asyncio.get_running_loop().call_later(self._answer_delay, _write, sink, data)
+            if delay:
+                asyncio.get_running_loop().call_later(delay, _write, sink, data)
             else:
                 sink.write(data)
 
@@ -163,9 +164,9 @@ class Network:
         """Delivers nothing to or from these servers, not even the end of a connection."""
         self._silent.update(servers)
 
-    def delay_answers(self, seconds: float) -> None:
-        """Delivers all that the servers send so much later, also after `mend`."""
-        self._answer_delay = seconds
+    def delay_answers(self, seconds: float, *servers: int) -> None:
+        """Delivers what these servers send, or else all, so much later, also after `mend`."""
+        self._answer_delays |= dict.fromkeys(servers or range(len(self.http)), seconds)
 
     def lose_connections(self) -> None:
         """Delivers nothing on the connections that are open. New ones work."""

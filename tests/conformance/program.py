@@ -9,7 +9,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 # The programs under test see neither the caller's variables and login, nor the machine's file.
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("TENURE_")}
+ENVIRONMENT = {
+    name: value
+    for name, value in os.environ.items()
+    if not name.startswith("TENURE_") and not name.upper().endswith("_PROXY")
+}
 ENVIRONMENT |= {"XDG_CONFIG_HOME": "/nonexistent", "TENURE_CLIENT_FILE": os.devnull}
 
 

@@ -16,6 +16,7 @@ from scene import Client, Scene
 
 MANUAL = Path(__file__).resolve().parents[2] / "docs/operate/load-balancers.md"
 PREFIX = "/tenure"
+HOST = "locks.tenure.test"
 # The options of the manual that a site may not have.
 _HAPROXY_OPTIONS = r" *(balance|option) .*\n"
 _HAPROXY_PREFIX = f"    http-request replace-path {PREFIX}(/.*) \\1\n"
@@ -23,15 +24,73 @@ _NGINX_FOLDERS = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 
 
 @dataclass(frozen=True)
+class Certificate:
+    """A proxy's own certificate, for 127.0.0.1 and `HOST`."""
+
+    file: Path
+
+    @classmethod
+    async def make(cls, s: Scene) -> "Certificate":
+        file = s.folder() / "locks.crt"
+        await output_of(
+            *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"),
+            *("-nodes", "-subj", "/CN=proxy", "-out", file, "-keyout", file.with_suffix(".key")),
+            *("-addext", f"subjectAltName=IP:127.0.0.1,DNS:{HOST}"),
+            *("-addext", "basicConstraints=CA:FALSE"),  # rustls takes no CA for a server
+        )
+        return cls(file)
+
+    def with_key(self) -> str:
+        return self.file.read_text() + self.file.with_suffix(".key").read_text()
+
+    async def trusted_by(self, driver: str) -> dict[str, str]:
+        """The variables that make it one of the system's authorities."""
+        if driver != "java":
+            return dict.fromkeys(("SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS"), str(self.file))
+        store = self.file.with_suffix(".p12")
+        await output_of(
+            *("keytool", "-J-XX:TieredStopAtLevel=1", "-importcert", "-noprompt"),
+            *("-file", self.file, "-keystore", store, "-storepass", "public"),
+        )
+        option = "-Djavax.net.ssl.trustStore"
+        return {"JAVA_TOOL_OPTIONS": f"{option}={store} {option}Password=public"}
+
+
+class Daemon:
+    """A program that listens at a port until the case ends."""
+
+    _program: Program
+
+    def __init__(self, s: Scene, command: list[str], port: int) -> None:
+        self._s, self._command, self.port = s, command, port
+
+    async def start(self) -> None:
+        self._program = await self._s.program(*self._command)
+        await until(self._listens, pause=0.02)
+
+    async def kill(self) -> None:
+        await self._program.stop()
+
+    async def _listens(self) -> bool:
+        assert self._program.process.returncode is None, self._program.errors
+        with contextlib.suppress(OSError):
+            _, writer = await asyncio.open_connection("127.0.0.1", self.port)
+            writer.close()
+            return True
+        return False
+
+
+@dataclass(frozen=True)
 class Proxy:
     """`network` lies between the proxy and the server."""
 
     url: str
-    certificate: Path
+    certificate: Certificate
     network: Network
+    daemon: Daemon
 
     async def client(self, s: Scene, own_process: bool = False) -> Client:
-        return await s.client(own_process, urls=[self.url], ca=str(self.certificate))
+        return await s.client(own_process, urls=[self.url], ca=str(self.certificate.file))
 
 
 @dataclass(frozen=True)
@@ -41,21 +100,17 @@ class _Setup:
     folder: Path
     port: int
     network: Network
+    certificate: Certificate
 
     @classmethod
-    async def make(cls, s: Scene) -> "_Setup":
+    async def make(cls, s: Scene, certificate: Certificate | None) -> "_Setup":
         folder = s.folder()
         assert s.cluster.ca
         shutil.copy(s.cluster.ca, folder / "tenure-ca.crt")
-        await output_of(
-            *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"),
-            *("-nodes", "-subj", "/CN=proxy", "-addext", "subjectAltName=IP:127.0.0.1"),
-            *("-out", folder / "locks.crt", "-keyout", folder / "locks.key"),
-        )
-        parts = [(folder / name).read_text() for name in ("locks.crt", "locks.key")]
-        (folder / "locks.pem").write_text("".join(parts))
+        certificate = certificate or await Certificate.make(s)
+        (folder / "locks.pem").write_text(certificate.with_key())
         network = await s.network()
-        return cls(folder, free_port(), network)
+        return cls(folder, free_port(), network, certificate)
 
     def of_manual(self, program: str) -> str:
         """The manual's configuration, with these files and addresses."""
@@ -64,29 +119,21 @@ class _Setup:
         text = re.sub(r":?\b443 ssl", f"127.0.0.1:{self.port} ssl", text)
         return text.replace(f"/etc/{program}", str(self.folder))
 
-    async def proxy(self, program: Program, prefix: str) -> Proxy:
-        async def listens() -> bool:
-            assert program.process.returncode is None, program.errors
-            with contextlib.suppress(OSError):
-                _, writer = await asyncio.open_connection("127.0.0.1", self.port)
-                writer.close()
-                return True
-            return False
-
-        await until(listens)
+    async def proxy(self, daemon: Daemon, prefix: str) -> Proxy:
+        await daemon.start()
         url = f"https://127.0.0.1:{self.port}{prefix}"
-        return Proxy(url, self.folder / "locks.crt", self.network)
+        return Proxy(url, self.certificate, self.network, daemon)
 
 
-def _program(name: str) -> str:
+def path_of(name: str) -> str:
     found = shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin")
     assert found, f"install {name}, or add it to TENURE_SKIP"
     return found
 
 
-async def haproxy(s: Scene, as_in_manual: bool) -> Proxy:
+async def haproxy(s: Scene, as_in_manual: bool, certificate: Certificate | None = None) -> Proxy:
     """Unless `as_in_manual`, it has no option of its own, and serves below a prefix."""
-    setup = await _Setup.make(s)
+    setup = await _Setup.make(s, certificate)
     debian = Path("/etc/haproxy/haproxy.cfg").read_text()
     [defaults] = re.findall(r"^defaults\n(?:\s+.*\n)+", debian, re.M)
     section = setup.of_manual("haproxy")
@@ -94,13 +141,13 @@ async def haproxy(s: Scene, as_in_manual: bool) -> Proxy:
         section = re.sub(_HAPROXY_OPTIONS, "", section).replace(" check ", " ") + _HAPROXY_PREFIX
     file = setup.folder / "haproxy.cfg"
     file.write_text(defaults + section)
-    program = await s.program(_program("haproxy"), "-db", "-f", file)
-    return await setup.proxy(program, "" if as_in_manual else PREFIX)
+    command = [path_of("haproxy"), "-db", "-f", str(file)]
+    return await setup.proxy(Daemon(s, command, setup.port), "" if as_in_manual else PREFIX)
 
 
-async def nginx(s: Scene, as_in_manual: bool) -> Proxy:
+async def nginx(s: Scene, as_in_manual: bool, certificate: Certificate | None = None) -> Proxy:
     """Unless `as_in_manual`, it serves below a prefix, and so rewrites paths."""
-    setup = await _Setup.make(s)
+    setup = await _Setup.make(s, certificate)
     site = setup.of_manual("nginx")
     if not as_in_manual:
         site = site.replace("location /", f"location {PREFIX}/")
@@ -113,5 +160,5 @@ async def nginx(s: Scene, as_in_manual: bool) -> Proxy:
     file = setup.folder / "nginx.conf"
     file.write_text(text.replace("include /etc/nginx/conf.d/*.conf;", site))
     in_one_process = "daemon off; master_process off;"
-    program = await s.program(_program("nginx"), "-e", "stderr", "-c", file, "-g", in_one_process)
-    return await setup.proxy(program, "" if as_in_manual else PREFIX)
+    command = [path_of("nginx"), "-e", "stderr", "-c", str(file), "-g", in_one_process]
+    return await setup.proxy(Daemon(s, command, setup.port), "" if as_in_manual else PREFIX)

@@ -215,9 +215,12 @@ class Scene:
 
     async def network(self, cluster: Cluster | None = None, ways: int = 3) -> Network:
         """New proxies in front of a cluster, by default that of the case."""
+        return await self.network_to(((cluster or self.cluster).ports * ways)[:ways])
+
+    async def network_to(self, ports: list[int]) -> Network:
         network = Network()
         self._networks.append(network)
-        await network.open(((cluster or self.cluster).ports * ways)[:ways])
+        await network.open(ports)
         return network
 
     async def advertise(self, network: Network) -> None:

@@ -11,11 +11,14 @@ from . import (
     bookings,
     bursts,
     claims,
+    forward_proxies,
     groups,
     handover,
     locks,
     members,
+    one_url,
     queues,
+    quickest,
     readmes,
     security,
     settings,
@@ -28,4 +31,4 @@ from .rules import ALONE, CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tl
 __all__ = ["ALONE", "CASES", "HEAVY", "NEEDS", "SLOW", "TIMED", "Case", "check_loss", "tls_choices"]
 __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
 __all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
-__all__ += ["bookings", "bursts", "withdrawals", "zones"]
+__all__ += ["bookings", "bursts", "forward_proxies", "one_url", "quickest", "withdrawals", "zones"]

@@ -7,7 +7,7 @@ import time
 
 from scene import LONG, Refused, Scene, refused, safe
 
-from .rules import case, http_only, loss_of, stops_first, timed
+from .rules import case, http_only, lengthy, loss_of, slow, stops_first, timed
 
 DAY = 86_400_000
 
@@ -23,6 +23,20 @@ async def renewals_keep_a_lock_through_kills_and_cuts(s: Scene) -> None:
     assert await lock.is_held()
     await lock.then("release")
     await rival
+
+
+@lengthy
+@slow
+@timed
+async def a_short_lease_outlives_its_server_but_not_its_holder(s: Scene) -> None:
+    cluster = await s.own_cluster(3)
+    client, ttl_ms = await s.client(own_process=True), s.short * 5 // 3
+    lock = await client.lock(s.name, ttl_ms)
+    cluster.kill(client.network.last_used)
+    await s.outlasts(lock, 2 * ttl_ms)
+    await client.driver.program.stop()
+    assert all(holder["remaining_ms"] <= ttl_ms for holder in await s.holders())
+    await s.rival()
 
 
 @timed

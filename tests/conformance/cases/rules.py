@@ -20,7 +20,7 @@ PLAIN_ONLY: list[Case] = []
 SLOW: list[Case] = []
 TIMED: list[Case] = []
 TLS_ONLY: list[Case] = []
-UNBUILT: list[Case] = []
+UNPLAYED: list[Case] = []
 # A holder that has not reported its loss for so long never will.
 LOSS_SECONDS = 60
 
@@ -71,6 +71,13 @@ def alone(function: Case) -> Case:
     return function
 
 
+def lengthy(function: Case) -> Case:
+    """Plays a marked case only with `CROWDS` or `ONLY`, since it would prolong each run."""
+    if not os.environ.get("CROWDS") and not os.environ.get("ONLY"):
+        UNPLAYED.append(function)
+    return function
+
+
 def needs(*words: str) -> Callable[[Case], Case]:
     """Lets these words in `TENURE_SKIP` skip a case, which needs another mark too."""
 
@@ -84,7 +91,7 @@ def needs(*words: str) -> Callable[[Case], Case]:
 def with_earlier_release(function: Case) -> Case:
     """Plays a marked case only with `TENURE_RELEASES=all`: its server precedes the last release."""
     if os.environ.get("TENURE_RELEASES") != "all":
-        UNBUILT.append(function)
+        UNPLAYED.append(function)
     return function
 
 
@@ -99,11 +106,13 @@ def not_for(*drivers: str) -> Callable[[Case], Case]:
 
 
 http_only = not_for("rust")
+# The cases in which a client passes an ingress or a forward proxy.
+through_proxies = not_for("rust")
 
 
 def tls_choices(case: Case, client: Installed, turn: int) -> list[bool]:
     """Half of the plays use TLS, by the case's name and the client's turn. `FULL` plays both."""
-    if (case, client.name) in LEFT_OUT or case in UNBUILT:
+    if (case, client.name) in LEFT_OUT or case in UNPLAYED:
         return []
     if case in OF_README and not client.programs:
         return []
