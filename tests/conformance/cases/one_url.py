@@ -1,12 +1,15 @@
 """Clients that have only the URL of an ingress and an API key, and cannot reach the members."""
 
 import asyncio
+from pathlib import Path
 
-from forward_proxy import ForwardProxy, driver_resolving
+from forward_proxy import ForwardProxy, driver_resolving, resolving
 from proxies import HOST, Certificate, Daemon, Proxy, haproxy, nginx
 from scene import LONG, Client, Driver, Scene, refused
 
-from .rules import heavy, lengthy, needs, slow, through_proxies, timed, tls_only
+from .rules import heavy, lengthy, needs, not_for, slow, through_proxies, timed, tls_only
+
+ACTION = Path(__file__).resolve().parents[3] / "adapters/clients/node/action"
 
 
 async def hide_members(s: Scene) -> None:
@@ -77,6 +80,30 @@ async def one_url_reaches_the_zone_of_a_second_group(s: Scene) -> None:
     [holder] = (await perth.ask(f"GET /v1/zones/shop/locks/{s.name}"))["holders"]
     assert holder["fence"] == lock.fence
     await lock.then("release")
+
+
+@heavy
+@needs("nginx", "tinyproxy", "namespaces")
+@not_for("go", "java", "python-threads", "python-asyncio", "rust")
+@tls_only
+async def one_url_serves_the_action_through_a_forward_proxy(s: Scene) -> None:
+    s.avoid_kills()
+    assert s.cluster.api_key
+    ingress = await nginx(s, as_in_manual=False)
+    proxy = await ForwardProxy.start(s, ingress.daemon.port)
+    tests = await s.program(
+        *resolving(s, []),
+        *("node", ACTION / "test/behind-proxies.mjs"),
+        TENURE_ENDPOINTS=ingress.url.replace("127.0.0.1", HOST),
+        TENURE_API_KEY=s.cluster.api_key,
+        ACTION_PROXY=proxy.url,
+        ACTION_LOCK=s.name,
+        ACTION_FOLDER=str(s.folder()),
+        **await ingress.certificate.trusted_by("node"),
+    )
+    said = await tests.output.read()
+    assert await tests.status() == 0, said.decode() + tests.errors
+    assert proxy.targets() and not await s.holders()
 
 
 async def outlasts_restart(s: Scene, client: Client, daemon: Daemon) -> None:

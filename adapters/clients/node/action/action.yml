@@ -2,11 +2,13 @@ name: Tenure lock
 description: Holds a lock, a device of a pool or a permit until the job ends.
 inputs:
     endpoints:
-        description: The servers' addresses, with commas. By default TENURE_ENDPOINTS.
+        description: The cluster's URL, or the servers' addresses with commas. By default TENURE_ENDPOINTS.
     api-key:
         description: The API key. By default TENURE_API_KEY.
     zone:
         description: The zone. By default TENURE_ZONE.
+    proxy:
+        description: The URL of a forward proxy, env for HTTPS_PROXY, or none. By default TENURE_PROXY.
     lock:
         description: The name of the lock.
     labels:

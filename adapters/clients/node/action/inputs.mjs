@@ -15,22 +15,28 @@ const HOLDER_BYTES_MAX = 128;
 const NEEDS = { capacity: ["lock"], count: ["labels"], keep: ["owner"], fence: ["lock", "owner"] };
 const CLAIM_OPTIONS = ["tolerates", "shared", "limits", "lock-delay"];
 const ONLY_TO_HOLD = ["lock", "labels", "capacity", "count", "newest", "owner", "keep", "fence", ...CLAIM_OPTIONS];
-const OF_EARLIER_STEP = [...ONLY_TO_HOLD, "endpoints", "zone"];
+const OF_EARLIER_STEP = [...ONLY_TO_HOLD, "endpoints", "zone", "proxy"];
 const EXCLUDES = { fence: CLAIM_OPTIONS, verify: ["release", ...OF_EARLIER_STEP], release: OF_EARLIER_STEP };
-const CLIENT_VARIABLE = /^(INPUT_(ENDPOINTS|API-KEY|ZONE)|TENURE_.*|HOME|USERPROFILE|XDG_CONFIG_HOME)$/i;
+const CLIENT_VARIABLE =
+    /^(INPUT_(ENDPOINTS|API-KEY|ZONE|PROXY)|TENURE_.*|(HTTPS|NO)_PROXY|HOME|USERPROFILE|XDG_CONFIG_HOME)$/i;
 
 /** @typedef {ReturnType<typeof readInputs>} Inputs */
 /** @typedef {{ gate: string, number: number }} Run */
 
-/** Masks the API key, which need not come from a secret, and makes a client.
+/** Masks the API key and a proxy's credentials, which need not come from a secret, and makes a client.
  * @param {import("./grant.mjs").State["members"]} [members] */
 export function connect(members) {
     const apiKey = input("api-key");
     for (const key of [apiKey, process.env["TENURE_API_KEY"]?.trim()]) if (key) command("add-mask", key);
+    for (const [name, value = ""] of Object.entries(clientVariables())) {
+        // With the user, since GitHub drops each output that contains a masked text, and a password may be a word.
+        const credentials = /_PROXY$/i.test(name) && /^(?:.*?:\/\/)?(.+@)/.exec(value.trim())?.[1];
+        if (credentials) command("add-mask", credentials);
+    }
     if (process.platform === "win32" && !bare(process.env["TENURE_CLIENT_FILE"]) && fs.existsSync(MACHINE_FILE))
         throw new Error(UNTRUSTED_FILE);
     const logger = { warn: (/** @type {string} */ text) => command("warning", text) };
-    const options = { endpoints: input("endpoints"), apiKey, zone: input("zone"), logger };
+    const options = { endpoints: input("endpoints"), apiKey, zone: input("zone"), proxy: input("proxy"), logger };
     // A variable that the repository lacks is empty. The client would then lock at a server on the runner.
     if (!settingsOf(options, process.env).isConfigured)
         throw new Error("no cluster is configured: set the input endpoints, or TENURE_ENDPOINTS");

@@ -4,6 +4,7 @@ import { MACHINE_FILE } from "../settings/sources.js";
 import type { Incoming } from "./exchange.js";
 import { membersIn, ownerIn } from "./hints.js";
 import { Learned } from "./learned.js";
+import { Quickest } from "./quickest.js";
 import { Host, type Server } from "./server.js";
 
 const NOT_CONFIGURED =
@@ -33,10 +34,13 @@ export class Directory {
     isDev = false;
     savedMembers: SavedMembers | undefined;
     readonly #owner: Learned;
+    readonly #quickest: Quickest;
     readonly #settings: Settings;
     /** The configured server that answered last, unless it has failed since. */
     #preferred: Server | undefined;
     #membersVersion = "0";
+    /** The group of the configured servers. */
+    #group: string | undefined;
     /** The client uses loopback by default, and has not warned of that. */
     #owesWarning: boolean;
 
@@ -44,6 +48,7 @@ export class Directory {
         this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
         this.members = new Learned("member", settings);
         this.#owner = new Learned("owner", settings);
+        this.#quickest = new Quickest(settings.log);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -59,7 +64,9 @@ export class Directory {
     /** The configured server at which a request begins. */
     get preferred(): Server {
         const servers = this.configured;
-        return servers.find((server) => server === this.#preferred) ?? servers[0]!;
+        return (
+            [this.#quickest.server, this.#preferred].find((server) => server && servers.includes(server)) ?? servers[0]!
+        );
     }
 
     /** Resolves all configured names ahead of a failure, in which the resolver may not answer. */
@@ -77,6 +84,7 @@ export class Directory {
         const servers = this.configured;
         const next = servers[servers.indexOf(failed) + 1] ?? servers[0]!;
         if (this.preferred === failed) this.#preferred = next;
+        this.#quickest.onFailure(failed);
         return next;
     }
 
@@ -105,6 +113,7 @@ export class Directory {
         const members = place.role === "owner" ? undefined : membersIn(incoming, place.address);
         if (!members) return;
         this.#membersVersion = members.version;
+        this.#group = members.group;
         this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         this.learnMembers({
@@ -124,7 +133,11 @@ export class Directory {
 
     /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
     onServed(server: Server, isApi: boolean): void {
-        if (server.place.role === "configured") this.#preferred = server;
+        if (server.place.role === "configured") {
+            this.#preferred = server;
+            if (this.#group && this.#quickest.isDue)
+                void this.#quickest.measure(this.configured, this.preferred, this.#group);
+        }
         this.#owner.onServed(server);
         this.members.onServed(server);
         if (!isApi || this.isDev || !this.#owesWarning) return;
@@ -139,6 +152,7 @@ export class Directory {
 
     disconnect(): void {
         for (const host of this.hosts) host.closeIdleConnections();
+        this.#quickest.close();
         this.#owner.disconnect();
         this.members.disconnect();
     }

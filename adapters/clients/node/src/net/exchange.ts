@@ -1,12 +1,16 @@
 import * as http from "node:http";
 import * as https from "node:https";
+import { type Socket, connect } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { urlToHttpOptions } from "node:url";
+import { portOf } from "../settings/address.js";
 import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
 import { type Route, connectionFor, skipsCheck, whenReady } from "./pool.js";
+import { ProxyFailure, openTunnel } from "./tunnel.js";
 
 /** The codes with which OpenSSL and Node.js refuse a certificate. */
 const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
+const CANNOT_TUNNEL = "this runtime or HTTP mock cannot use a proxy: set TENURE_PROXY=none";
 
 export interface Outgoing {
     method: string;
@@ -19,6 +23,8 @@ export interface Outgoing {
     background?: boolean;
     /** Its TLS connection is kept for renewals. A crowd would take it, and slow down the next handshake. */
     isReserved?: boolean;
+    /** It gets a new connection, which then closes. */
+    bypassesPool?: boolean;
     /** Called once, before the first byte of the request is written. */
     onWrite?: () => void;
 }
@@ -38,6 +44,8 @@ export class Exchange {
     readonly #outgoing: Outgoing;
     /** The request on the present route, until its answer is complete. */
     #request: http.ClientRequest | undefined;
+    /** The connection to a proxy, until that has answered. */
+    #toProxy: Socket | undefined;
     #hasWritten = false;
     #isClosed = false;
 
@@ -47,31 +55,49 @@ export class Exchange {
     }
 
     get isConnecting(): boolean {
-        return this.#request?.socket?.connecting ?? false;
+        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? false;
     }
 
     /** Closes the connection, unless the answer is complete. */
     close(): void {
         this.#isClosed = true;
         this.#request?.destroy();
+        this.#toProxy?.destroy();
+    }
+
+    #tunnel({ url, ip, proxy }: Route): Promise<Socket> {
+        const socket = (this.#toProxy = connect({ host: ip, port: portOf(proxy!.url), noDelay: true }));
+        if (this.#outgoing.background) socket.unref();
+        return openTunnel(socket, proxy!, url).finally(() => (this.#toProxy = undefined));
     }
 
     async #transmit(route: Route): Promise<Incoming> {
         if (this.#isClosed) throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, isReserved, onWrite } = this.#outgoing;
+        const {
+            method,
+            path,
+            headers,
+            body,
+            background,
+            isReserved = false,
+            bypassesPool = false,
+            onWrite,
+        } = this.#outgoing;
+        const tunnel = route.proxy && (() => this.#tunnel(route));
         const request = (route.url.protocol === "https:" ? https : http).request({
-            ...connectionFor(route, isReserved),
+            ...connectionFor(route, { isReserved, bypassesPool, tunnel }),
             auth: urlToHttpOptions(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,
             // Node.js adds no length to the body of a GET or DELETE.
             headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
         });
+        if (bypassesPool) request.setHeader("connection", "close");
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
-            if (route.authority && skipsCheck(socket)) {
-                request.emit("error", new Untrusted(CANNOT_CHECK));
+            if ((route.authority ?? tunnel) && skipsCheck(socket)) {
+                request.emit("error", new Untrusted(tunnel ? CANNOT_TUNNEL : CANNOT_CHECK));
                 return request.destroy();
             }
             if (background) socket.unref();
@@ -84,6 +110,7 @@ export class Exchange {
             });
         });
         const incoming = await answerTo(request).catch((error: NodeJS.ErrnoException) => {
+            if (error instanceof ProxyFailure) throw error;
             const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
             throw isOfHandshake || CERTIFICATE_CODE.test(error.code ?? "")
                 ? explained(error, route, request.socket as TLSSocket | null)

@@ -1,12 +1,10 @@
-import { within } from "../abort.js";
 import type { Settings } from "../settings/settings.js";
 import { now } from "../time.js";
 import type { Hint } from "./hints.js";
+import { CHECK_MS, checkReady } from "./readiness.js";
 import { TIMEOUT_MS } from "./schedule.js";
 import { Host, type Server } from "./server.js";
 
-/** The time to connect is short, because Node.js cannot exit while a socket connects, not even after `unref`. */
-const CHECK_MS = { connect: 1000, answer: 4000 };
 /**
  * The least time between two checks. `recovery` applies while requests fail. `repetition` outlasts the time to
  * connect, so that the process can exit between two checks.
@@ -128,19 +126,11 @@ export class Learned {
     }
 
     async #check(group: Group, server: Server, signal: AbortSignal): Promise<void> {
-        const options = { signals: [signal], background: true };
-        const exchange = server.send({ method: "GET", path: "/readyz", isAnonymous: true, background: true });
-        exchange.answer.catch(() => {}); // a closed client does not wait for it
         try {
-            let answer = await within(CHECK_MS.connect, [exchange.answer], options);
-            if (!exchange.isConnecting) answer ??= await within(CHECK_MS.answer, [exchange.answer], options);
-            if (answer?.status !== 200 || answer.headers["tenure-group"] !== group.id)
-                throw new Error(`it is not a ready server of the group ${group.id}`);
+            await checkReady(server, group.id, signal);
         } catch (error) {
             server.onFailure();
             return this.#settings.log.write("debug", `GET /readyz failed at ${server.label}: ${String(error)}`);
-        } finally {
-            exchange.close();
         }
         if (group.server || !this.#isWanted) return;
         group.server = server;

@@ -4,6 +4,7 @@ import type { ProblemBody } from "../openapi.js";
 import { Untrusted } from "./authority.js";
 import type { Incoming } from "./exchange.js";
 import { isRefused } from "./server.js";
+import { ProxyRejection } from "./tunnel.js";
 
 export interface Answer<Body> {
     body: Body;
@@ -97,7 +98,8 @@ function outcomeOfProblem(problem: ProblemBody, { isNewForm }: Accepted): Outcom
 
 /** The outcome of an attempt whose connection failed. */
 export function failureOf(error: NodeJS.ErrnoException): Failure {
-    const kind = error instanceof Untrusted ? "rejected" : isRefused(error) ? "not-listening" : "failed";
+    const isRejected = error instanceof Untrusted || error instanceof ProxyRejection;
+    const kind = isRejected ? "rejected" : isRefused(error) ? "not-listening" : "failed";
     return { kind, message: error.message.trim(), mistake: isMistake(error) ? error : undefined };
 }
 

@@ -4,7 +4,9 @@ import * as https from "node:https";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
-import { portOf } from "../settings/address.js";
+import { callbackify } from "node:util";
+import { hostOf, portOf } from "../settings/address.js";
+import type { ForwardProxy } from "../settings/proxy.js";
 import { CANNOT_CHECK, CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
 
 /** A server closes a connection after 60 s of silence. */
@@ -15,13 +17,23 @@ const NOT_OF_CLUSTER =
 /** Where a connection leads, and what its server must prove. Connections that differ in this are kept apart. */
 export interface Route {
     url: URL;
+    /** That of the proxy, if there is one. */
     ip: string;
+    proxy?: ForwardProxy;
     ca?: string;
     /** The ID of the authority to trust, instead of `ca` and the system's. */
     authority?: string;
 }
 
-type Options = https.RequestOptions & Pick<Route, "authority"> & { isReserved?: boolean };
+/** What a request needs of its connection, beside the route. */
+interface Use {
+    isReserved: boolean;
+    bypassesPool: boolean;
+    /** Connects through the route's proxy. */
+    tunnel?: () => Promise<Socket>;
+}
+
+type Options = https.RequestOptions & Pick<Route, "authority"> & Partial<Use> & { proxyId?: string };
 
 /** The connections that may carry no request yet, and the event after which they may. */
 const unready = new WeakMap<Duplex, "connect" | "checked">();
@@ -34,6 +46,10 @@ function connecting(socket: Duplex): Duplex {
 }
 
 class PlainAgent extends http.Agent {
+    override getName(options: Options = {}): string {
+        return `${super.getName(options)}:${options.bypassesPool}`;
+    }
+
     override createConnection(options: Options): Duplex {
         return connecting(super.createConnection(options)!);
     }
@@ -41,10 +57,21 @@ class PlainAgent extends http.Agent {
 
 class TlsAgent extends https.Agent {
     override getName(options: Options = {}): string {
-        return `${super.getName(options)}:${options.authority}:${options.isReserved}`;
+        const { authority, isReserved, bypassesPool, proxyId } = options;
+        return `${super.getName(options)}:${authority}:${isReserved}:${bypassesPool}:${proxyId}`;
     }
 
-    override createConnection(options: Options): Duplex {
+    override createConnection(
+        options: Options,
+        done: (error: Error | null, socket: Duplex) => void,
+    ): Duplex | undefined {
+        if (!options.tunnel) return this.#startTls(options);
+        const connect = async () => this.#startTls({ ...options, socket: await options.tunnel!() });
+        callbackify(connect)(done);
+        return undefined;
+    }
+
+    #startTls(options: Options & { socket?: Socket }): Duplex {
         const { authority } = options;
         const socket = super.createConnection({
             ...options,
@@ -83,9 +110,10 @@ const agents = {
 };
 
 /** The options of a request that select its connection. */
-export function connectionFor({ url, ip, ca, authority }: Route, isReserved = false): Options {
+export function connectionFor({ url, ip, proxy, ca, authority }: Route, use: Use): Options {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
-    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority, isReserved };
+    const hostname = proxy ? hostOf(url) : ip; // the certificate of an IP address is checked against this
+    return { protocol: url.protocol, hostname, port: portOf(url), agent, ca, authority, proxyId: proxy?.id, ...use };
 }
 
 /** Whether the socket connects without `TlsAgent`: it is from another agent, or an imitation as in Bun 1.3. */
@@ -103,8 +131,8 @@ export function whenReady(socket: Socket, write: () => void): void {
     else write();
 }
 
-export function closeIdleConnections(ip: string, port: number): void {
+export function closeIdleConnections(host: string, port: number): void {
     for (const [name, sockets = []] of Object.values(agents).flatMap((agent) => Object.entries(agent.freeSockets))) {
-        if (name.startsWith(`${ip}:${port}:`)) for (const socket of [...sockets]) socket.destroy();
+        if (name.startsWith(`${host}:${port}:`)) for (const socket of [...sockets]) socket.destroy();
     }
 }

@@ -3,6 +3,7 @@ import { ADDRCONFIG, promises as dns } from "node:dns";
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { within } from "../abort.js";
+import { hostOf } from "../settings/address.js";
 import { now } from "../time.js";
 
 /** The least time between two lookups of a name. */
@@ -23,8 +24,9 @@ export class HostName {
     #lookup: Promise<true> | undefined;
     readonly #listeners = new Set<() => void>();
 
-    static of({ hostname }: URL): HostName {
-        const name = known.get(hostname) ?? new HostName(hostname.replace(/^\[|\]$/g, ""));
+    static of(url: URL): HostName {
+        const hostname = hostOf(url);
+        const name = known.get(hostname) ?? new HostName(hostname);
         known.set(hostname, name);
         return name;
     }

@@ -1,11 +1,13 @@
-import { type Address, portOf } from "../settings/address.js";
+import { type Address, hostOf, portOf } from "../settings/address.js";
 import { authorityIn } from "../settings/credentials.js";
+import type { ForwardProxy } from "../settings/proxy.js";
 import type { Settings } from "../settings/settings.js";
 import { now } from "../time.js";
 import { HandshakeFailure, Untrusted } from "./authority.js";
 import { Exchange, type Incoming, type Outgoing, type Transmit } from "./exchange.js";
 import { type Route, closeIdleConnections } from "./pool.js";
 import { HostName } from "./resolver.js";
+import { ProxyFailure, ProxyRejection } from "./tunnel.js";
 
 /** How a client knows an address. */
 export interface Place {
@@ -21,6 +23,8 @@ const clusterOrigins = new Set<string>();
 /** One address, and a server for each IP address of its name. */
 export class Host {
     readonly place: Place;
+    readonly proxy: ForwardProxy | undefined;
+    /** With a proxy, this is the proxy's name. Only the proxy resolves that of the address. */
     readonly name: HostName;
     readonly settings: Settings;
     /** Until the name is resolved, one server stands for its first IP address. */
@@ -28,7 +32,8 @@ export class Host {
 
     constructor(place: Place, settings: Settings) {
         this.place = place;
-        this.name = HostName.of(place.address);
+        this.proxy = settings.proxyFor(place.address);
+        this.name = HostName.of(this.proxy?.url ?? place.address);
         this.settings = settings;
     }
 
@@ -72,14 +77,20 @@ export class Server {
         return (this.#ip ??= this.name.ips[0]);
     }
 
+    get hasAnswered(): boolean {
+        return this.#known !== undefined;
+    }
+
     /** Its name in messages. */
     get label(): string {
         const { origin, hostname } = this.#known ?? this.place.address;
+        if (this.#host.proxy) return `${origin} through the proxy ${this.#host.proxy.url.host}`;
         return this.#ip === undefined || hostname.includes(this.#ip) ? origin : `${origin} (${this.#ip})`;
     }
 
     closeIdleConnections(): void {
-        if (this.ip) closeIdleConnections(this.ip, portOf(this.#known ?? this.place.address));
+        const host = this.#host.proxy ? hostOf(this.place.address) : this.ip;
+        if (host) closeIdleConnections(host, portOf(this.#known ?? this.place.address));
     }
 
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
@@ -109,7 +120,8 @@ export class Server {
         return new Exchange({ ...outgoing, headers }, async (transmit) => {
             if (!this.ip) await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
-                const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip!, ca, authority }, transmit);
+                const route = { url, ip: this.ip!, proxy: this.#host.proxy, ca, authority };
+                const incoming = await this.#sendWithEitherTrust(route, transmit);
                 this.#cancelledAt = undefined;
                 if (incoming.headers["lock-index"] !== undefined) this.#known = url;
                 return incoming;
@@ -122,11 +134,11 @@ export class Server {
         if (this.#known) return sendTo(this.#known);
         const { address } = this.place;
         return sendTo(address).catch(async (first: unknown) => {
-            const isWrongPort = isNotHttp(first) || (address.isLowered && isRefused(first));
+            const isWrongPort = isNotHttp(first) || (address.isLowered && isClosed(first));
             if (!address.fallback || !isWrongPort) throw first;
             const other = Object.assign(new URL(address), { port: String(address.fallback) });
             return sendTo(other).catch((second: unknown) => {
-                throw isNotHttp(second) || isRefused(second) ? first : second;
+                throw isNotHttp(second) || isClosed(second) ? first : second;
             });
         });
     }
@@ -153,6 +165,11 @@ export class Server {
 /** Whether the port speaks another protocol, as the native port does. */
 function isNotHttp(error: unknown): boolean {
     return (error as NodeJS.ErrnoException).code === "HPE_INVALID_CONSTANT";
+}
+
+/** Whether neither the client nor its proxy can connect to the port. */
+function isClosed(error: unknown): boolean {
+    return isRefused(error) || (error instanceof ProxyFailure && !(error instanceof ProxyRejection));
 }
 
 /** Whether nothing listens. A machine without IPv6 has the second code for ::1. */

@@ -1,6 +1,7 @@
 import { withoutKeys } from "./text.js";
 
 const HTTP_PORT = 7600;
+const HTTPS_PORT = 443;
 
 /** The likely place of a server's HTTP port, which is one below its native port. */
 export class Address extends URL {
@@ -23,7 +24,12 @@ export class Address extends URL {
 }
 
 export function portOf(url: URL): number {
-    return Number(url.port || (url.protocol === "https:" ? 443 : 80));
+    return Number(url.port || (url.protocol === "https:" ? HTTPS_PORT : 80));
+}
+
+/** The host without the brackets of an IPv6 address. */
+export function hostOf({ hostname }: URL): string {
+    return hostname.replace(/^\[|\]$/g, "");
 }
 
 export interface Reading {
@@ -48,11 +54,11 @@ function addressOf(address: string, { isNative, prefersTls }: Reading): Address 
     const url = new Address(text);
     const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
     if (Number(port) > 0) {
-        url.isLowered = isNative && !hasScheme;
+        url.isLowered = isNative && !hasScheme && Number(port) !== HTTPS_PORT;
         url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
     }
     if (hasScheme) return url;
     if (url.isLoopback && !prefersTls) url.protocol = "http:";
-    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
+    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(url.isLowered));
     return url;
 }

@@ -3,6 +3,7 @@ import { Log, type Logger } from "../log.js";
 import { type Duration, timeoutMillis } from "../time.js";
 import { type Address, addressesOf } from "./address.js";
 import { type Replaceable, apiKeyOf, caOf, isKeyForTls } from "./credentials.js";
+import { type ProxyChoice, couldUseHttpsProxy, proxyChoiceOf } from "./proxy.js";
 import { type Source, hasAddresses, lists, sourcesOf, switchOf } from "./sources.js";
 import { bare } from "./text.js";
 
@@ -20,6 +21,8 @@ export interface ClientOptions {
     zone?: string;
     /** With `false` the client uses only the given addresses. Default: `TENURE_DISCOVERY`, else true. */
     discovery?: boolean;
+    /** The URL of a forward proxy, `env` for `HTTPS_PROXY` and `NO_PROXY`, or `none`. Default: `TENURE_PROXY`. */
+    proxy?: string;
     /** The holder's name, for people. Default: the host and the process. */
     holder?: string;
     /** How long the client tries a request while no server answers. Default: 30 s. */
@@ -41,6 +44,9 @@ export interface Settings {
     /** Set if a server with `--dev` that lacks the zone may be used without it. The client then logs this. */
     devZoneWarning: string | undefined;
     discovery: boolean;
+    proxyFor: ProxyChoice;
+    /** `HTTPS_PROXY` is set, and no source says whether to use it. */
+    ignoresHttpsProxy: boolean;
     holder: string;
     patience: number;
     log: Log;
@@ -48,7 +54,7 @@ export interface Settings {
 }
 
 const DEVELOPMENT: Source = { urls: "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620" };
-const OPTIONS = "endpoints urls apiKey ca zone discovery holder patience logger traceparent".split(" ");
+const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent".split(" ");
 
 /** Without `env`, neither variables nor files count. */
 export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null): Settings {
@@ -74,6 +80,7 @@ export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null
     const zoneSource = sourceWith("zone");
     const mayBeTest = zoneSource.file && addresses.every((each) => each.isLoopback && !lists(zoneSource, each));
     const lacksZone = `the server runs with --dev, and lacks the zone ${zoneSource.zone} of ${zoneSource.file}`;
+    const { proxy, file } = sourceWith("proxy");
     return {
         urls: addresses,
         isConfigured: sources.some(hasAddresses),
@@ -82,6 +89,8 @@ export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null
         zone: zoneSource.zone || undefined,
         devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
+        proxyFor: proxyChoiceOf(proxy ?? "none", file ? `proxy in ${file}` : "proxy or TENURE_PROXY", env),
+        ignoresHttpsProxy: !proxy && addresses.some((address) => couldUseHttpsProxy(address, env)),
         holder: holder ?? `${hostname()}:${process.pid}`,
         patience: timeoutMillis("patience", patience ?? "30s"),
         log,
@@ -90,13 +99,14 @@ export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null
 }
 
 /** `null` stands for an absent option. An empty key or zone means none, whatever other sources have. */
-function sourceOf({ urls, endpoints, apiKey, zone, discovery }: ClientOptions): Source {
+function sourceOf({ urls, endpoints, apiKey, zone, discovery, proxy }: ClientOptions): Source {
     const text = (given?: string) => (typeof given === "string" ? (bare(given) ?? "") : bare(given));
     return {
         urls: urls ?? undefined,
         endpoints: endpoints ?? undefined,
         apiKey: text(apiKey),
         zone: text(zone),
+        proxy: bare(proxy),
         discovery: switchOf("discovery", discovery ?? undefined),
     };
 }

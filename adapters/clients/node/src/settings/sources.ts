@@ -10,7 +10,7 @@ import { type TomlValue, parseToml } from "./toml.js";
 
 export const MACHINE_FILE = "/etc/tenure/client.toml";
 export const UNTRUSTED_FILE = `on Windows, any user may have created ${MACHINE_FILE}: name a file that you trust in TENURE_CLIENT_FILE`;
-const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery"];
+const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery", "proxy"];
 
 /** The settings that one source has. */
 export interface Source {
@@ -21,6 +21,7 @@ export interface Source {
     apiKey?: string;
     zone?: string;
     discovery?: boolean;
+    proxy?: string;
 }
 
 export function hasAddresses({ urls, endpoints }: Source): boolean {
@@ -51,7 +52,8 @@ export function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Sour
     }
     // Only the API key in use tells which file is about another cluster, so the zones come last.
     for (const file of files) {
-        if (!isOfOtherCluster(file, sources)) sources.push({ ...file, apiKey: undefined, discovery: undefined });
+        if (!isOfOtherCluster(file, sources))
+            sources.push({ ...file, apiKey: undefined, discovery: undefined, proxy: undefined });
         else if (file.zone && sources.every(({ zone }) => zone === undefined)) {
             const effect = `its zone ${file.zone} does not apply. Set TENURE_ZONE to choose the zone`;
             log.warnOnce(`${file.file} is skipped, because its API key is of another cluster: ${effect}`);
@@ -91,6 +93,7 @@ function variables(env: NodeJS.ProcessEnv): Source {
         endpoints: bare(env["TENURE_ENDPOINTS"]),
         apiKey: bare(env["TENURE_API_KEY"]),
         zone: bare(env["TENURE_ZONE"]),
+        proxy: bare(env["TENURE_PROXY"]),
         discovery: switchOf("TENURE_DISCOVERY", bare(env["TENURE_DISCOVERY"])),
     };
 }
@@ -155,7 +158,7 @@ function readFile(file: string, log: Log): Source {
             throw new TypeError(`${place}: ${name} is a table, or in one: write ${key} = … above all tables`);
         else if (key === "discovery") source.discovery = switchOf(`${place}: discovery`, value);
         else if (key === "urls" || key === "endpoints") source[key] = addressList(`${place}: ${key}`, value);
-        else source[key === "zone" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
+        else source[key === "zone" || key === "proxy" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
         if (key === "zone" && !source.zone)
             log.warnOnce(`${file}: the zone is empty, and ignored: name one, or remove it`);
     }

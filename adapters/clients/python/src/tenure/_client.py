@@ -41,6 +41,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         ca: str | os.PathLike[str] | None = None,
         zone: str | None = None,
         discovery: bool | None = None,
+        proxy: str | None = None,
         holder: str | None = None,
         patience: Duration = "30s",
         traceparent: Callable[[], str | None] | None = None,
@@ -49,7 +50,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
 
         `urls` are the servers' addresses, `api_key` is a key or `@FILE`, and `ca` the file with the
         cluster's certificate, or its text. With `discovery=False` the client uses only the given
-        addresses. These and `zone` default to `TENURE_` variables and `client.toml`.
+        addresses. `proxy` is a forward proxy's URL, `env` for HTTPS_PROXY and NO_PROXY, or `none`.
+        These and `zone` default to `TENURE_` variables and `client.toml`.
         `holder` names this client for people. A request fails after `patience` without an answer.
         `traceparent` is called for each request, and returns the value of that header.
         """
@@ -58,7 +60,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             raise ValueError("patience must be more than 0")
         if traceparent is not None and not callable(traceparent):
             raise TypeError("traceparent must be a function that returns the header's value")
-        self._servers = Servers(Settings(urls, api_key, ca, zone, discovery), lasts, traceparent)
+        settings = Settings(urls, api_key, ca, zone, discovery, proxy)
+        self._servers = Servers(settings, lasts, traceparent)
         self._servers.holder = holder
 
     @property

@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal, Protocol, TypeVar
 
 from ._schema import ProblemBody
+from ._settings.proxies import Proxy
 from ._time import now
 from ._transport.tls import Trust
 
@@ -73,6 +74,7 @@ class Send:
 
     url: str
     ip: str
+    """That of the proxy, if there is one."""
     trust: Trust | None
     """`None` without TLS."""
     method: str
@@ -84,6 +86,9 @@ class Send:
     """The time of the client's last failed attempt."""
     needs_new_connection: bool = False
     on_connected: Callable[[], None] | None = None
+    proxy: Proxy | None = None
+    bypasses_pool: bool = False
+    """The new connection does not replace the idle ones."""
 
     def may_reuse(self, answered: float) -> bool:
         """Whether a connection that brought its last answer at this time is likely to work."""
@@ -191,6 +196,16 @@ def broken(error: Exception, is_unapplied: bool) -> Failed:
     """The failure for a connection that could not be made, or has ended."""
     kind: Kind = "refused" if getattr(error, "errno", None) in _REFUSED else "other"
     return Failed(str(error) or type(error).__name__, kind, is_unapplied=is_unapplied)
+
+
+def refused_by_proxy(status: int) -> Failed:
+    """The failure for an answer to CONNECT. Tinyproxy answers 401 to a wrong password."""
+    what = f"the proxy answers {status}"
+    if status in (401, 407):
+        advice = "check the credentials in TENURE_PROXY, as in http://USER:PASSWORD@HOST:PORT"
+        return Failed(f"{what}: {advice}", "rejected", is_unapplied=True)
+    advice = "check that it allows and reaches this host and port"
+    return Failed(f"{what}: {advice}", "refused", is_unapplied=True)
 
 
 def not_http() -> Failed:

@@ -5,6 +5,7 @@ const address_js_1 = require("../settings/address.js");
 const sources_js_1 = require("../settings/sources.js");
 const hints_js_1 = require("./hints.js");
 const learned_js_1 = require("./learned.js");
+const quickest_js_1 = require("./quickest.js");
 const server_js_1 = require("./server.js");
 const NOT_CONFIGURED = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other " +
     `machine: set TENURE_ENDPOINTS, or \`endpoints\` in ${sources_js_1.MACHINE_FILE}`;
@@ -18,16 +19,20 @@ class Directory {
     isDev = false;
     savedMembers;
     #owner;
+    #quickest;
     #settings;
     /** The configured server that answered last, unless it has failed since. */
     #preferred;
     #membersVersion = "0";
+    /** The group of the configured servers. */
+    #group;
     /** The client uses loopback by default, and has not warned of that. */
     #owesWarning;
     constructor(settings) {
         this.hosts = settings.urls.map((address) => new server_js_1.Host({ address, role: "configured" }, settings));
         this.members = new learned_js_1.Learned("member", settings);
         this.#owner = new learned_js_1.Learned("owner", settings);
+        this.#quickest = new quickest_js_1.Quickest(settings.log);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -40,7 +45,7 @@ class Directory {
     /** The configured server at which a request begins. */
     get preferred() {
         const servers = this.configured;
-        return servers.find((server) => server === this.#preferred) ?? servers[0];
+        return ([this.#quickest.server, this.#preferred].find((server) => server && servers.includes(server)) ?? servers[0]);
     }
     /** Resolves all configured names ahead of a failure, in which the resolver may not answer. */
     resolveNames() {
@@ -57,6 +62,7 @@ class Directory {
         const next = servers[servers.indexOf(failed) + 1] ?? servers[0];
         if (this.preferred === failed)
             this.#preferred = next;
+        this.#quickest.onFailure(failed);
         return next;
     }
     /** The server that gets an attempt before the next configured one, if any. */
@@ -83,6 +89,7 @@ class Directory {
         if (!members)
             return;
         this.#membersVersion = members.version;
+        this.#group = members.group;
         this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         this.learnMembers({
@@ -99,8 +106,11 @@ class Directory {
     }
     /** `isApi`: the request was for a path under /v1, whose answer tells whether the server runs with `--dev`. */
     onServed(server, isApi) {
-        if (server.place.role === "configured")
+        if (server.place.role === "configured") {
             this.#preferred = server;
+            if (this.#group && this.#quickest.isDue)
+                void this.#quickest.measure(this.configured, this.preferred, this.#group);
+        }
         this.#owner.onServed(server);
         this.members.onServed(server);
         if (!isApi || this.isDev || !this.#owesWarning)
@@ -116,6 +126,7 @@ class Directory {
     disconnect() {
         for (const host of this.hosts)
             host.closeIdleConnections();
+        this.#quickest.close();
         this.#owner.disconnect();
         this.members.disconnect();
     }

@@ -11,6 +11,8 @@ export interface Outgoing {
     background?: boolean;
     /** Its TLS connection is kept for renewals. A crowd would take it, and slow down the next handshake. */
     isReserved?: boolean;
+    /** It gets a new connection, which then closes. */
+    bypassesPool?: boolean;
     /** Called once, before the first byte of the request is written. */
     onWrite?: () => void;
 }

@@ -3,17 +3,23 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Exchange = void 0;
 const http = require("node:http");
 const https = require("node:https");
+const node_net_1 = require("node:net");
 const node_url_1 = require("node:url");
+const address_js_1 = require("../settings/address.js");
 const authority_js_1 = require("./authority.js");
 const pool_js_1 = require("./pool.js");
+const tunnel_js_1 = require("./tunnel.js");
 /** The codes with which OpenSSL and Node.js refuse a certificate. */
 const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
+const CANNOT_TUNNEL = "this runtime or HTTP mock cannot use a proxy: set TENURE_PROXY=none";
 /** One HTTP request that is under way. It may try several routes to its server, one after the other. */
 class Exchange {
     answer;
     #outgoing;
     /** The request on the present route, until its answer is complete. */
     #request;
+    /** The connection to a proxy, until that has answered. */
+    #toProxy;
     #hasWritten = false;
     #isClosed = false;
     constructor(outgoing, deliver) {
@@ -21,30 +27,40 @@ class Exchange {
         this.answer = deliver((route) => this.#transmit(route));
     }
     get isConnecting() {
-        return this.#request?.socket?.connecting ?? false;
+        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? false;
     }
     /** Closes the connection, unless the answer is complete. */
     close() {
         this.#isClosed = true;
         this.#request?.destroy();
+        this.#toProxy?.destroy();
+    }
+    #tunnel({ url, ip, proxy }) {
+        const socket = (this.#toProxy = (0, node_net_1.connect)({ host: ip, port: (0, address_js_1.portOf)(proxy.url), noDelay: true }));
+        if (this.#outgoing.background)
+            socket.unref();
+        return (0, tunnel_js_1.openTunnel)(socket, proxy, url).finally(() => (this.#toProxy = undefined));
     }
     async #transmit(route) {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, isReserved, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, isReserved = false, bypassesPool = false, onWrite, } = this.#outgoing;
+        const tunnel = route.proxy && (() => this.#tunnel(route));
         const request = (route.url.protocol === "https:" ? https : http).request({
-            ...(0, pool_js_1.connectionFor)(route, isReserved),
+            ...(0, pool_js_1.connectionFor)(route, { isReserved, bypassesPool, tunnel }),
             auth: (0, node_url_1.urlToHttpOptions)(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,
             // Node.js adds no length to the body of a GET or DELETE.
             headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
         });
+        if (bypassesPool)
+            request.setHeader("connection", "close");
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
-            if (route.authority && (0, pool_js_1.skipsCheck)(socket)) {
-                request.emit("error", new authority_js_1.Untrusted(authority_js_1.CANNOT_CHECK));
+            if ((route.authority ?? tunnel) && (0, pool_js_1.skipsCheck)(socket)) {
+                request.emit("error", new authority_js_1.Untrusted(tunnel ? CANNOT_TUNNEL : authority_js_1.CANNOT_CHECK));
                 return request.destroy();
             }
             if (background)
@@ -60,6 +76,8 @@ class Exchange {
             });
         });
         const incoming = await answerTo(request).catch((error) => {
+            if (error instanceof tunnel_js_1.ProxyFailure)
+                throw error;
             const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
             throw isOfHandshake || CERTIFICATE_CODE.test(error.code ?? "")
                 ? explained(error, route, request.socket)

@@ -3,6 +3,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.Failures = void 0;
 const errors_js_1 = require("../errors.js");
 const NO_SERVER = "no server listens (set `endpoints` or TENURE_ENDPOINTS, or run `tenure serve --dev`)";
+const IGNORED_PROXY = "HTTPS_PROXY is set, but ignored: to use it, set TENURE_PROXY=env";
 /** The last failure of one request at each configured server. Only these decide how the request fails. */
 class Failures {
     #hosts;
@@ -36,6 +37,9 @@ class Failures {
     error() {
         const servers = this.#servers;
         const each = servers.map((server) => `${server.label}: ${this.#last.get(server)?.message ?? "not tried"}`);
+        const mayNeedProxy = this.#hosts[0].settings.ignoresHttpsProxy && !servers.some((server) => server.hasAnswered);
+        if (mayNeedProxy)
+            each.push(IGNORED_PROXY);
         const hasNone = servers.every((server) => this.#last.get(server)?.kind === "not-listening");
         return new errors_js_1.Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }

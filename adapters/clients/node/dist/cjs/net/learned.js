@@ -1,17 +1,15 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Learned = void 0;
-const abort_js_1 = require("../abort.js");
 const time_js_1 = require("../time.js");
+const readiness_js_1 = require("./readiness.js");
 const schedule_js_1 = require("./schedule.js");
 const server_js_1 = require("./server.js");
-/** The time to connect is short, because Node.js cannot exit while a socket connects, not even after `unref`. */
-const CHECK_MS = { connect: 1000, answer: 4000 };
 /**
  * The least time between two checks. `recovery` applies while requests fail. `repetition` outlasts the time to
  * connect, so that the process can exit between two checks.
  */
-const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: CHECK_MS.connect + 250 };
+const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: readiness_js_1.CHECK_MS.connect + 250 };
 /**
  * Finds a server among those that answers have named: the owner of the client's zone, or the cluster's members.
  *
@@ -114,22 +112,12 @@ class Learned {
             this.#checkAll(group);
     }
     async #check(group, server, signal) {
-        const options = { signals: [signal], background: true };
-        const exchange = server.send({ method: "GET", path: "/readyz", isAnonymous: true, background: true });
-        exchange.answer.catch(() => { }); // a closed client does not wait for it
         try {
-            let answer = await (0, abort_js_1.within)(CHECK_MS.connect, [exchange.answer], options);
-            if (!exchange.isConnecting)
-                answer ??= await (0, abort_js_1.within)(CHECK_MS.answer, [exchange.answer], options);
-            if (answer?.status !== 200 || answer.headers["tenure-group"] !== group.id)
-                throw new Error(`it is not a ready server of the group ${group.id}`);
+            await (0, readiness_js_1.checkReady)(server, group.id, signal);
         }
         catch (error) {
             server.onFailure();
             return this.#settings.log.write("debug", `GET /readyz failed at ${server.label}: ${String(error)}`);
-        }
-        finally {
-            exchange.close();
         }
         if (group.server || !this.#isWanted)
             return;

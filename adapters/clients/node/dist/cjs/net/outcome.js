@@ -8,6 +8,7 @@ exports.failureOf = failureOf;
 const errors_js_1 = require("../errors.js");
 const authority_js_1 = require("./authority.js");
 const server_js_1 = require("./server.js");
+const tunnel_js_1 = require("./tunnel.js");
 exports.TIMEOUT = { kind: "timeout", message: "no answer" };
 exports.WAITING = { kind: "waiting", message: "the claim waits" };
 function isFinal(outcome) {
@@ -61,7 +62,8 @@ function outcomeOfProblem(problem, { isNewForm }) {
 }
 /** The outcome of an attempt whose connection failed. */
 function failureOf(error) {
-    const kind = error instanceof authority_js_1.Untrusted ? "rejected" : (0, server_js_1.isRefused)(error) ? "not-listening" : "failed";
+    const isRejected = error instanceof authority_js_1.Untrusted || error instanceof tunnel_js_1.ProxyRejection;
+    const kind = isRejected ? "rejected" : (0, server_js_1.isRefused)(error) ? "not-listening" : "failed";
     return { kind, message: error.message.trim(), mistake: isMistake(error) ? error : undefined };
 }
 /** Its class may be of another realm, as under Jest. */

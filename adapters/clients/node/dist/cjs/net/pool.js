@@ -9,6 +9,7 @@ const http = require("node:http");
 const https = require("node:https");
 const node_net_1 = require("node:net");
 const node_tls_1 = require("node:tls");
+const node_util_1 = require("node:util");
 const address_js_1 = require("../settings/address.js");
 const authority_js_1 = require("./authority.js");
 /** A server closes a connection after 60 s of silence. */
@@ -23,15 +24,26 @@ function connecting(socket) {
     return socket.once("connect", () => unready.delete(socket));
 }
 class PlainAgent extends http.Agent {
+    getName(options = {}) {
+        return `${super.getName(options)}:${options.bypassesPool}`;
+    }
     createConnection(options) {
         return connecting(super.createConnection(options));
     }
 }
 class TlsAgent extends https.Agent {
     getName(options = {}) {
-        return `${super.getName(options)}:${options.authority}:${options.isReserved}`;
+        const { authority, isReserved, bypassesPool, proxyId } = options;
+        return `${super.getName(options)}:${authority}:${isReserved}:${bypassesPool}:${proxyId}`;
     }
-    createConnection(options) {
+    createConnection(options, done) {
+        if (!options.tunnel)
+            return this.#startTls(options);
+        const connect = async () => this.#startTls({ ...options, socket: await options.tunnel() });
+        (0, node_util_1.callbackify)(connect)(done);
+        return undefined;
+    }
+    #startTls(options) {
         const { authority } = options;
         const socket = super.createConnection({
             ...options,
@@ -69,9 +81,10 @@ const agents = {
     }),
 };
 /** The options of a request that select its connection. */
-function connectionFor({ url, ip, ca, authority }, isReserved = false) {
+function connectionFor({ url, ip, proxy, ca, authority }, use) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
-    return { protocol: url.protocol, hostname: ip, port: (0, address_js_1.portOf)(url), agent, ca, authority, isReserved };
+    const hostname = proxy ? (0, address_js_1.hostOf)(url) : ip; // the certificate of an IP address is checked against this
+    return { protocol: url.protocol, hostname, port: (0, address_js_1.portOf)(url), agent, ca, authority, proxyId: proxy?.id, ...use };
 }
 /** Whether the socket connects without `TlsAgent`: it is from another agent, or an imitation as in Bun 1.3. */
 function skipsCheck(socket) {
@@ -88,9 +101,9 @@ function whenReady(socket, write) {
     else
         write();
 }
-function closeIdleConnections(ip, port) {
+function closeIdleConnections(host, port) {
     for (const [name, sockets = []] of Object.values(agents).flatMap((agent) => Object.entries(agent.freeSockets))) {
-        if (name.startsWith(`${ip}:${port}:`))
+        if (name.startsWith(`${host}:${port}:`))
             for (const socket of [...sockets])
                 socket.destroy();
     }

@@ -1,6 +1,6 @@
 export declare class HostName {
     #private;
-    static of({ hostname }: URL): HostName;
+    static of(url: URL): HostName;
     private constructor();
     /** The last result, which is empty at first. */
     get ips(): readonly string[];

@@ -6,6 +6,7 @@ const node_dns_1 = require("node:dns");
 const node_fs_1 = require("node:fs");
 const node_net_1 = require("node:net");
 const abort_js_1 = require("../abort.js");
+const address_js_1 = require("../settings/address.js");
 const time_js_1 = require("../time.js");
 /** The least time between two lookups of a name. */
 const INTERVAL_MS = { usual: 60_000, afterFailure: 1000 };
@@ -22,8 +23,9 @@ class HostName {
     /** The call of the system's resolver that is under way. */
     #lookup;
     #listeners = new Set();
-    static of({ hostname }) {
-        const name = known.get(hostname) ?? new HostName(hostname.replace(/^\[|\]$/g, ""));
+    static of(url) {
+        const hostname = (0, address_js_1.hostOf)(url);
+        const name = known.get(hostname) ?? new HostName(hostname);
         known.set(hostname, name);
         return name;
     }

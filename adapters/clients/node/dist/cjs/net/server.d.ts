@@ -1,4 +1,5 @@
 import { type Address } from "../settings/address.js";
+import type { ForwardProxy } from "../settings/proxy.js";
 import type { Settings } from "../settings/settings.js";
 import { Exchange, type Outgoing } from "./exchange.js";
 import { HostName } from "./resolver.js";
@@ -13,6 +14,8 @@ export interface Place {
 export declare class Host {
     #private;
     readonly place: Place;
+    readonly proxy: ForwardProxy | undefined;
+    /** With a proxy, this is the proxy's name. Only the proxy resolves that of the address. */
     readonly name: HostName;
     readonly settings: Settings;
     constructor(place: Place, settings: Settings);
@@ -27,6 +30,7 @@ export declare class Server {
     get place(): Place;
     get name(): HostName;
     get ip(): string | undefined;
+    get hasAnswered(): boolean;
     /** Its name in messages. */
     get label(): string;
     closeIdleConnections(): void;

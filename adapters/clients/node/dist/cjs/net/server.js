@@ -9,18 +9,22 @@ const authority_js_1 = require("./authority.js");
 const exchange_js_1 = require("./exchange.js");
 const pool_js_1 = require("./pool.js");
 const resolver_js_1 = require("./resolver.js");
+const tunnel_js_1 = require("./tunnel.js");
 /** The origins at which the system's authorities have failed last. All clients of a process try them second there. */
 const clusterOrigins = new Set();
 /** One address, and a server for each IP address of its name. */
 class Host {
     place;
+    proxy;
+    /** With a proxy, this is the proxy's name. Only the proxy resolves that of the address. */
     name;
     settings;
     /** Until the name is resolved, one server stands for its first IP address. */
     #servers = [new Server(this)];
     constructor(place, settings) {
         this.place = place;
-        this.name = resolver_js_1.HostName.of(place.address);
+        this.proxy = settings.proxyFor(place.address);
+        this.name = resolver_js_1.HostName.of(this.proxy?.url ?? place.address);
         this.settings = settings;
     }
     /** Never empty. They keep their order if the resolver rotates its answers. */
@@ -59,14 +63,20 @@ class Server {
     get ip() {
         return (this.#ip ??= this.name.ips[0]);
     }
+    get hasAnswered() {
+        return this.#known !== undefined;
+    }
     /** Its name in messages. */
     get label() {
         const { origin, hostname } = this.#known ?? this.place.address;
+        if (this.#host.proxy)
+            return `${origin} through the proxy ${this.#host.proxy.url.host}`;
         return this.#ip === undefined || hostname.includes(this.#ip) ? origin : `${origin} (${this.#ip})`;
     }
     closeIdleConnections() {
-        if (this.ip)
-            (0, pool_js_1.closeIdleConnections)(this.ip, (0, address_js_1.portOf)(this.#known ?? this.place.address));
+        const host = this.#host.proxy ? (0, address_js_1.hostOf)(this.place.address) : this.ip;
+        if (host)
+            (0, pool_js_1.closeIdleConnections)(host, (0, address_js_1.portOf)(this.#known ?? this.place.address));
     }
     /** A balancer chooses a server only for a new connection, and the name may have other addresses by now. */
     onFailure() {
@@ -94,7 +104,8 @@ class Server {
             if (!this.ip)
                 await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
-                const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                const route = { url, ip: this.ip, proxy: this.#host.proxy, ca, authority };
+                const incoming = await this.#sendWithEitherTrust(route, transmit);
                 this.#cancelledAt = undefined;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;
@@ -108,12 +119,12 @@ class Server {
             return sendTo(this.#known);
         const { address } = this.place;
         return sendTo(address).catch(async (first) => {
-            const isWrongPort = isNotHttp(first) || (address.isLowered && isRefused(first));
+            const isWrongPort = isNotHttp(first) || (address.isLowered && isClosed(first));
             if (!address.fallback || !isWrongPort)
                 throw first;
             const other = Object.assign(new URL(address), { port: String(address.fallback) });
             return sendTo(other).catch((second) => {
-                throw isNotHttp(second) || isRefused(second) ? first : second;
+                throw isNotHttp(second) || isClosed(second) ? first : second;
             });
         });
     }
@@ -143,6 +154,10 @@ exports.Server = Server;
 /** Whether the port speaks another protocol, as the native port does. */
 function isNotHttp(error) {
     return error.code === "HPE_INVALID_CONSTANT";
+}
+/** Whether neither the client nor its proxy can connect to the port. */
+function isClosed(error) {
+    return isRefused(error) || (error instanceof tunnel_js_1.ProxyFailure && !(error instanceof tunnel_js_1.ProxyRejection));
 }
 /** Whether nothing listens. A machine without IPv6 has the second code for ::1. */
 function isRefused(error) {

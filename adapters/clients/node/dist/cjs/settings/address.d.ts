@@ -11,6 +11,8 @@ export declare class Address extends URL {
     isSameServer(other: Address): boolean;
 }
 export declare function portOf(url: URL): number;
+/** The host without the brackets of an IPv6 address. */
+export declare function hostOf({ hostname }: URL): string;
 export interface Reading {
     /** A port without a scheme is likely the native one. */
     isNative: boolean;

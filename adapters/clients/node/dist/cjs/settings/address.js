@@ -2,9 +2,11 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Address = void 0;
 exports.portOf = portOf;
+exports.hostOf = hostOf;
 exports.addressesOf = addressesOf;
 const text_js_1 = require("./text.js");
 const HTTP_PORT = 7600;
+const HTTPS_PORT = 443;
 /** The likely place of a server's HTTP port, which is one below its native port. */
 class Address extends URL {
     /** The other port that it may be, if the user has named a port. */
@@ -24,7 +26,11 @@ class Address extends URL {
 }
 exports.Address = Address;
 function portOf(url) {
-    return Number(url.port || (url.protocol === "https:" ? 443 : 80));
+    return Number(url.port || (url.protocol === "https:" ? HTTPS_PORT : 80));
+}
+/** The host without the brackets of an IPv6 address. */
+function hostOf({ hostname }) {
+    return hostname.replace(/^\[|\]$/g, "");
 }
 /** Reads a list of addresses, or text with commas. */
 function addressesOf(list, reading) {
@@ -40,13 +46,13 @@ function addressOf(address, { isNative, prefersTls }) {
     const url = new Address(text);
     const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
     if (Number(port) > 0) {
-        url.isLowered = isNative && !hasScheme;
+        url.isLowered = isNative && !hasScheme && Number(port) !== HTTPS_PORT;
         url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
     }
     if (hasScheme)
         return url;
     if (url.isLoopback && !prefersTls)
         url.protocol = "http:";
-    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
+    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(url.isLowered));
     return url;
 }

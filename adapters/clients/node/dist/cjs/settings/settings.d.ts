@@ -2,6 +2,7 @@ import { Log, type Logger } from "../log.js";
 import { type Duration } from "../time.js";
 import { type Address } from "./address.js";
 import { type Replaceable } from "./credentials.js";
+import { type ProxyChoice } from "./proxy.js";
 /** A setting that is left out comes from its variable, else from the login, else from /etc/tenure/client.toml. */
 export interface ClientOptions {
     /** The servers' addresses as `tenure` takes them, as a list or with commas. Default: `TENURE_ENDPOINTS`. */
@@ -16,6 +17,8 @@ export interface ClientOptions {
     zone?: string;
     /** With `false` the client uses only the given addresses. Default: `TENURE_DISCOVERY`, else true. */
     discovery?: boolean;
+    /** The URL of a forward proxy, `env` for `HTTPS_PROXY` and `NO_PROXY`, or `none`. Default: `TENURE_PROXY`. */
+    proxy?: string;
     /** The holder's name, for people. Default: the host and the process. */
     holder?: string;
     /** How long the client tries a request while no server answers. Default: 30 s. */
@@ -36,6 +39,9 @@ export interface Settings {
     /** Set if a server with `--dev` that lacks the zone may be used without it. The client then logs this. */
     devZoneWarning: string | undefined;
     discovery: boolean;
+    proxyFor: ProxyChoice;
+    /** `HTTPS_PROXY` is set, and no source says whether to use it. */
+    ignoresHttpsProxy: boolean;
     holder: string;
     patience: number;
     log: Log;

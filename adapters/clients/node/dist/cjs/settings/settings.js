@@ -6,10 +6,11 @@ const log_js_1 = require("../log.js");
 const time_js_1 = require("../time.js");
 const address_js_1 = require("./address.js");
 const credentials_js_1 = require("./credentials.js");
+const proxy_js_1 = require("./proxy.js");
 const sources_js_1 = require("./sources.js");
 const text_js_1 = require("./text.js");
 const DEVELOPMENT = { urls: "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620" };
-const OPTIONS = "endpoints urls apiKey ca zone discovery holder patience logger traceparent".split(" ");
+const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent".split(" ");
 /** Without `env`, neither variables nor files count. */
 function settingsOf(options, env) {
     const misspelt = Object.keys(options).find((name) => !OPTIONS.includes(name));
@@ -35,6 +36,7 @@ function settingsOf(options, env) {
     const zoneSource = sourceWith("zone");
     const mayBeTest = zoneSource.file && addresses.every((each) => each.isLoopback && !(0, sources_js_1.lists)(zoneSource, each));
     const lacksZone = `the server runs with --dev, and lacks the zone ${zoneSource.zone} of ${zoneSource.file}`;
+    const { proxy, file } = sourceWith("proxy");
     return {
         urls: addresses,
         isConfigured: sources.some(sources_js_1.hasAddresses),
@@ -43,6 +45,8 @@ function settingsOf(options, env) {
         zone: zoneSource.zone || undefined,
         devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
+        proxyFor: (0, proxy_js_1.proxyChoiceOf)(proxy ?? "none", file ? `proxy in ${file}` : "proxy or TENURE_PROXY", env),
+        ignoresHttpsProxy: !proxy && addresses.some((address) => (0, proxy_js_1.couldUseHttpsProxy)(address, env)),
         holder: holder ?? `${(0, node_os_1.hostname)()}:${process.pid}`,
         patience: (0, time_js_1.timeoutMillis)("patience", patience ?? "30s"),
         log,
@@ -50,13 +54,14 @@ function settingsOf(options, env) {
     };
 }
 /** `null` stands for an absent option. An empty key or zone means none, whatever other sources have. */
-function sourceOf({ urls, endpoints, apiKey, zone, discovery }) {
+function sourceOf({ urls, endpoints, apiKey, zone, discovery, proxy }) {
     const text = (given) => (typeof given === "string" ? ((0, text_js_1.bare)(given) ?? "") : (0, text_js_1.bare)(given));
     return {
         urls: urls ?? undefined,
         endpoints: endpoints ?? undefined,
         apiKey: text(apiKey),
         zone: text(zone),
+        proxy: (0, text_js_1.bare)(proxy),
         discovery: (0, sources_js_1.switchOf)("discovery", discovery ?? undefined),
     };
 }

@@ -12,6 +12,7 @@ export interface Source {
     apiKey?: string;
     zone?: string;
     discovery?: boolean;
+    proxy?: string;
 }
 export declare function hasAddresses({ urls, endpoints }: Source): boolean;
 /** Whether the source names this server. */

@@ -15,7 +15,7 @@ const text_js_1 = require("./text.js");
 const toml_js_1 = require("./toml.js");
 exports.MACHINE_FILE = "/etc/tenure/client.toml";
 exports.UNTRUSTED_FILE = `on Windows, any user may have created ${exports.MACHINE_FILE}: name a file that you trust in TENURE_CLIENT_FILE`;
-const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery"];
+const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery", "proxy"];
 function hasAddresses({ urls, endpoints }) {
     return (urls ?? endpoints) !== undefined;
 }
@@ -43,7 +43,7 @@ function sourcesOf(given, env, log) {
     // Only the API key in use tells which file is about another cluster, so the zones come last.
     for (const file of files) {
         if (!isOfOtherCluster(file, sources))
-            sources.push({ ...file, apiKey: undefined, discovery: undefined });
+            sources.push({ ...file, apiKey: undefined, discovery: undefined, proxy: undefined });
         else if (file.zone && sources.every(({ zone }) => zone === undefined)) {
             const effect = `its zone ${file.zone} does not apply. Set TENURE_ZONE to choose the zone`;
             log.warnOnce(`${file.file} is skipped, because its API key is of another cluster: ${effect}`);
@@ -81,6 +81,7 @@ function variables(env) {
         endpoints: (0, text_js_1.bare)(env["TENURE_ENDPOINTS"]),
         apiKey: (0, text_js_1.bare)(env["TENURE_API_KEY"]),
         zone: (0, text_js_1.bare)(env["TENURE_ZONE"]),
+        proxy: (0, text_js_1.bare)(env["TENURE_PROXY"]),
         discovery: switchOf("TENURE_DISCOVERY", (0, text_js_1.bare)(env["TENURE_DISCOVERY"])),
     };
 }
@@ -146,7 +147,7 @@ function readFile(file, log) {
         else if (key === "urls" || key === "endpoints")
             source[key] = addressList(`${place}: ${key}`, value);
         else
-            source[key === "zone" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
+            source[key === "zone" || key === "proxy" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
         if (key === "zone" && !source.zone)
             log.warnOnce(`${file}: the zone is empty, and ignored: name one, or remove it`);
     }

@@ -2,6 +2,7 @@ import { Address } from "../settings/address.js";
 import { MACHINE_FILE } from "../settings/sources.js";
 import { membersIn, ownerIn } from "./hints.js";
 import { Learned } from "./learned.js";
+import { Quickest } from "./quickest.js";
 import { Host } from "./server.js";
 const NOT_CONFIGURED = "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may exclude no other " +
     `machine: set TENURE_ENDPOINTS, or \`endpoints\` in ${MACHINE_FILE}`;
@@ -12,14 +13,17 @@ export class Directory {
     isDev = false;
     savedMembers;
     #owner;
+    #quickest;
     #settings;
     #preferred;
     #membersVersion = "0";
+    #group;
     #owesWarning;
     constructor(settings) {
         this.hosts = settings.urls.map((address) => new Host({ address, role: "configured" }, settings));
         this.members = new Learned("member", settings);
         this.#owner = new Learned("owner", settings);
+        this.#quickest = new Quickest(settings.log);
         this.#settings = settings;
         this.#owesWarning = !settings.isConfigured;
     }
@@ -31,7 +35,7 @@ export class Directory {
     }
     get preferred() {
         const servers = this.configured;
-        return servers.find((server) => server === this.#preferred) ?? servers[0];
+        return ([this.#quickest.server, this.#preferred].find((server) => server && servers.includes(server)) ?? servers[0]);
     }
     resolveNames() {
         for (const { name } of this.hosts)
@@ -45,6 +49,7 @@ export class Directory {
         const next = servers[servers.indexOf(failed) + 1] ?? servers[0];
         if (this.preferred === failed)
             this.#preferred = next;
+        this.#quickest.onFailure(failed);
         return next;
     }
     learned(request) {
@@ -67,6 +72,7 @@ export class Directory {
         if (!members)
             return;
         this.#membersVersion = members.version;
+        this.#group = members.group;
         this.isDev = members.isDev;
         const addresses = members.addresses.filter(({ origin }) => !urls.some((url) => url.origin === origin));
         this.learnMembers({
@@ -82,8 +88,11 @@ export class Directory {
         this.members.learn({ group: saved.group, addresses });
     }
     onServed(server, isApi) {
-        if (server.place.role === "configured")
+        if (server.place.role === "configured") {
             this.#preferred = server;
+            if (this.#group && this.#quickest.isDue)
+                void this.#quickest.measure(this.configured, this.preferred, this.#group);
+        }
         this.#owner.onServed(server);
         this.members.onServed(server);
         if (!isApi || this.isDev || !this.#owesWarning)
@@ -99,6 +108,7 @@ export class Directory {
     disconnect() {
         for (const host of this.hosts)
             host.closeIdleConnections();
+        this.#quickest.close();
         this.#owner.disconnect();
         this.members.disconnect();
     }

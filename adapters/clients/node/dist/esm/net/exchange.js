@@ -1,13 +1,18 @@
 import * as http from "node:http";
 import * as https from "node:https";
+import { connect } from "node:net";
 import { urlToHttpOptions } from "node:url";
+import { portOf } from "../settings/address.js";
 import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
 import { connectionFor, skipsCheck, whenReady } from "./pool.js";
+import { ProxyFailure, openTunnel } from "./tunnel.js";
 const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
+const CANNOT_TUNNEL = "this runtime or HTTP mock cannot use a proxy: set TENURE_PROXY=none";
 export class Exchange {
     answer;
     #outgoing;
     #request;
+    #toProxy;
     #hasWritten = false;
     #isClosed = false;
     constructor(outgoing, deliver) {
@@ -15,28 +20,38 @@ export class Exchange {
         this.answer = deliver((route) => this.#transmit(route));
     }
     get isConnecting() {
-        return this.#request?.socket?.connecting ?? false;
+        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? false;
     }
     close() {
         this.#isClosed = true;
         this.#request?.destroy();
+        this.#toProxy?.destroy();
+    }
+    #tunnel({ url, ip, proxy }) {
+        const socket = (this.#toProxy = connect({ host: ip, port: portOf(proxy.url), noDelay: true }));
+        if (this.#outgoing.background)
+            socket.unref();
+        return openTunnel(socket, proxy, url).finally(() => (this.#toProxy = undefined));
     }
     async #transmit(route) {
         if (this.#isClosed)
             throw new Error("the attempt was given up");
-        const { method, path, headers, body, background, isReserved, onWrite } = this.#outgoing;
+        const { method, path, headers, body, background, isReserved = false, bypassesPool = false, onWrite, } = this.#outgoing;
+        const tunnel = route.proxy && (() => this.#tunnel(route));
         const request = (route.url.protocol === "https:" ? https : http).request({
-            ...connectionFor(route, isReserved),
+            ...connectionFor(route, { isReserved, bypassesPool, tunnel }),
             auth: urlToHttpOptions(route.url).auth,
             method,
             path: route.url.pathname.replace(/\/+$/, "") + path,
             headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
         });
+        if (bypassesPool)
+            request.setHeader("connection", "close");
         this.#request = request;
         let isTrusted = false;
         request.once("socket", (socket) => {
-            if (route.authority && skipsCheck(socket)) {
-                request.emit("error", new Untrusted(CANNOT_CHECK));
+            if ((route.authority ?? tunnel) && skipsCheck(socket)) {
+                request.emit("error", new Untrusted(tunnel ? CANNOT_TUNNEL : CANNOT_CHECK));
                 return request.destroy();
             }
             if (background)
@@ -52,6 +67,8 @@ export class Exchange {
             });
         });
         const incoming = await answerTo(request).catch((error) => {
+            if (error instanceof ProxyFailure)
+                throw error;
             const isOfHandshake = !isTrusted && !this.#isClosed && error.syscall !== "connect";
             throw isOfHandshake || CERTIFICATE_CODE.test(error.code ?? "")
                 ? explained(error, route, request.socket)

@@ -1,5 +1,6 @@
 import { Unavailable } from "../errors.js";
 const NO_SERVER = "no server listens (set `endpoints` or TENURE_ENDPOINTS, or run `tenure serve --dev`)";
+const IGNORED_PROXY = "HTTPS_PROXY is set, but ignored: to use it, set TENURE_PROXY=env";
 export class Failures {
     #hosts;
     #last = new Map();
@@ -29,6 +30,9 @@ export class Failures {
     error() {
         const servers = this.#servers;
         const each = servers.map((server) => `${server.label}: ${this.#last.get(server)?.message ?? "not tried"}`);
+        const mayNeedProxy = this.#hosts[0].settings.ignoresHttpsProxy && !servers.some((server) => server.hasAnswered);
+        if (mayNeedProxy)
+            each.push(IGNORED_PROXY);
         const hasNone = servers.every((server) => this.#last.get(server)?.kind === "not-listening");
         return new Unavailable(`${hasNone ? NO_SERVER : "no server served the request"}: ${each.join("; ")}`);
     }

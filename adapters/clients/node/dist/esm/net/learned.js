@@ -1,8 +1,7 @@
-import { within } from "../abort.js";
 import { now } from "../time.js";
+import { CHECK_MS, checkReady } from "./readiness.js";
 import { TIMEOUT_MS } from "./schedule.js";
 import { Host } from "./server.js";
-const CHECK_MS = { connect: 1000, answer: 4000 };
 const INTERVAL_MS = { usual: 60_000, recovery: 1000, repetition: CHECK_MS.connect + 250 };
 export class Learned {
     #role;
@@ -90,22 +89,12 @@ export class Learned {
             this.#checkAll(group);
     }
     async #check(group, server, signal) {
-        const options = { signals: [signal], background: true };
-        const exchange = server.send({ method: "GET", path: "/readyz", isAnonymous: true, background: true });
-        exchange.answer.catch(() => { });
         try {
-            let answer = await within(CHECK_MS.connect, [exchange.answer], options);
-            if (!exchange.isConnecting)
-                answer ??= await within(CHECK_MS.answer, [exchange.answer], options);
-            if (answer?.status !== 200 || answer.headers["tenure-group"] !== group.id)
-                throw new Error(`it is not a ready server of the group ${group.id}`);
+            await checkReady(server, group.id, signal);
         }
         catch (error) {
             server.onFailure();
             return this.#settings.log.write("debug", `GET /readyz failed at ${server.label}: ${String(error)}`);
-        }
-        finally {
-            exchange.close();
         }
         if (group.server || !this.#isWanted)
             return;

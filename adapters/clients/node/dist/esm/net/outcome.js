@@ -1,6 +1,7 @@
 import { refusal } from "../errors.js";
 import { Untrusted } from "./authority.js";
 import { isRefused } from "./server.js";
+import { ProxyRejection } from "./tunnel.js";
 export const TIMEOUT = { kind: "timeout", message: "no answer" };
 export const WAITING = { kind: "waiting", message: "the claim waits" };
 export function isFinal(outcome) {
@@ -49,7 +50,8 @@ function outcomeOfProblem(problem, { isNewForm }) {
     return { ...failure, kind: status === 429 ? "busy" : "failed", retryAfter: retry_after_ms ?? undefined };
 }
 export function failureOf(error) {
-    const kind = error instanceof Untrusted ? "rejected" : isRefused(error) ? "not-listening" : "failed";
+    const isRejected = error instanceof Untrusted || error instanceof ProxyRejection;
+    const kind = isRejected ? "rejected" : isRefused(error) ? "not-listening" : "failed";
     return { kind, message: error.message.trim(), mistake: isMistake(error) ? error : undefined };
 }
 function isMistake(error) {

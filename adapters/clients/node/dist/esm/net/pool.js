@@ -2,7 +2,8 @@ import * as http from "node:http";
 import * as https from "node:https";
 import { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { portOf } from "../settings/address.js";
+import { callbackify } from "node:util";
+import { hostOf, portOf } from "../settings/address.js";
 import { CANNOT_CHECK, CLUSTER_NAME, Untrusted, isCertifiedBy } from "./authority.js";
 const IDLE_MS = 50_000;
 const NOT_OF_CLUSTER = "its certificate is not trusted, and not from the API key's cluster: check the address and the key, or set ca or TENURE_CA";
@@ -13,15 +14,26 @@ function connecting(socket) {
     return socket.once("connect", () => unready.delete(socket));
 }
 class PlainAgent extends http.Agent {
+    getName(options = {}) {
+        return `${super.getName(options)}:${options.bypassesPool}`;
+    }
     createConnection(options) {
         return connecting(super.createConnection(options));
     }
 }
 class TlsAgent extends https.Agent {
     getName(options = {}) {
-        return `${super.getName(options)}:${options.authority}:${options.isReserved}`;
+        const { authority, isReserved, bypassesPool, proxyId } = options;
+        return `${super.getName(options)}:${authority}:${isReserved}:${bypassesPool}:${proxyId}`;
     }
-    createConnection(options) {
+    createConnection(options, done) {
+        if (!options.tunnel)
+            return this.#startTls(options);
+        const connect = async () => this.#startTls({ ...options, socket: await options.tunnel() });
+        callbackify(connect)(done);
+        return undefined;
+    }
+    #startTls(options) {
         const { authority } = options;
         const socket = super.createConnection({
             ...options,
@@ -55,9 +67,10 @@ const agents = {
         maxCachedSessions: 0,
     }),
 };
-export function connectionFor({ url, ip, ca, authority }, isReserved = false) {
+export function connectionFor({ url, ip, proxy, ca, authority }, use) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
-    return { protocol: url.protocol, hostname: ip, port: portOf(url), agent, ca, authority, isReserved };
+    const hostname = proxy ? hostOf(url) : ip;
+    return { protocol: url.protocol, hostname, port: portOf(url), agent, ca, authority, proxyId: proxy?.id, ...use };
 }
 export function skipsCheck(socket) {
     return socket instanceof TLSSocket ? !supervised.has(socket) : !(socket instanceof Socket);
@@ -69,9 +82,9 @@ export function whenReady(socket, write) {
     else
         write();
 }
-export function closeIdleConnections(ip, port) {
+export function closeIdleConnections(host, port) {
     for (const [name, sockets = []] of Object.values(agents).flatMap((agent) => Object.entries(agent.freeSockets))) {
-        if (name.startsWith(`${ip}:${port}:`))
+        if (name.startsWith(`${host}:${port}:`))
             for (const socket of [...sockets])
                 socket.destroy();
     }

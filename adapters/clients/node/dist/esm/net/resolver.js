@@ -2,6 +2,7 @@ import { ADDRCONFIG, promises as dns } from "node:dns";
 import { readFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { within } from "../abort.js";
+import { hostOf } from "../settings/address.js";
 import { now } from "../time.js";
 const INTERVAL_MS = { usual: 60_000, afterFailure: 1000 };
 const STALL_MS = 500;
@@ -14,8 +15,9 @@ export class HostName {
     #isResolving = false;
     #lookup;
     #listeners = new Set();
-    static of({ hostname }) {
-        const name = known.get(hostname) ?? new HostName(hostname.replace(/^\[|\]$/g, ""));
+    static of(url) {
+        const hostname = hostOf(url);
+        const name = known.get(hostname) ?? new HostName(hostname);
         known.set(hostname, name);
         return name;
     }

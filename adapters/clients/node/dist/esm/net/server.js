@@ -1,19 +1,22 @@
-import { portOf } from "../settings/address.js";
+import { hostOf, portOf } from "../settings/address.js";
 import { authorityIn } from "../settings/credentials.js";
 import { now } from "../time.js";
 import { HandshakeFailure, Untrusted } from "./authority.js";
 import { Exchange } from "./exchange.js";
 import { closeIdleConnections } from "./pool.js";
 import { HostName } from "./resolver.js";
+import { ProxyFailure, ProxyRejection } from "./tunnel.js";
 const clusterOrigins = new Set();
 export class Host {
     place;
+    proxy;
     name;
     settings;
     #servers = [new Server(this)];
     constructor(place, settings) {
         this.place = place;
-        this.name = HostName.of(place.address);
+        this.proxy = settings.proxyFor(place.address);
+        this.name = HostName.of(this.proxy?.url ?? place.address);
         this.settings = settings;
     }
     get servers() {
@@ -47,13 +50,19 @@ export class Server {
     get ip() {
         return (this.#ip ??= this.name.ips[0]);
     }
+    get hasAnswered() {
+        return this.#known !== undefined;
+    }
     get label() {
         const { origin, hostname } = this.#known ?? this.place.address;
+        if (this.#host.proxy)
+            return `${origin} through the proxy ${this.#host.proxy.url.host}`;
         return this.#ip === undefined || hostname.includes(this.#ip) ? origin : `${origin} (${this.#ip})`;
     }
     closeIdleConnections() {
-        if (this.ip)
-            closeIdleConnections(this.ip, portOf(this.#known ?? this.place.address));
+        const host = this.#host.proxy ? hostOf(this.place.address) : this.ip;
+        if (host)
+            closeIdleConnections(host, portOf(this.#known ?? this.place.address));
     }
     onFailure() {
         this.#cancelledAt = undefined;
@@ -78,7 +87,8 @@ export class Server {
             if (!this.ip)
                 await this.name.resolved();
             return this.#sendToEitherPort(async (url) => {
-                const incoming = await this.#sendWithEitherTrust({ url, ip: this.ip, ca, authority }, transmit);
+                const route = { url, ip: this.ip, proxy: this.#host.proxy, ca, authority };
+                const incoming = await this.#sendWithEitherTrust(route, transmit);
                 this.#cancelledAt = undefined;
                 if (incoming.headers["lock-index"] !== undefined)
                     this.#known = url;
@@ -91,12 +101,12 @@ export class Server {
             return sendTo(this.#known);
         const { address } = this.place;
         return sendTo(address).catch(async (first) => {
-            const isWrongPort = isNotHttp(first) || (address.isLowered && isRefused(first));
+            const isWrongPort = isNotHttp(first) || (address.isLowered && isClosed(first));
             if (!address.fallback || !isWrongPort)
                 throw first;
             const other = Object.assign(new URL(address), { port: String(address.fallback) });
             return sendTo(other).catch((second) => {
-                throw isNotHttp(second) || isRefused(second) ? first : second;
+                throw isNotHttp(second) || isClosed(second) ? first : second;
             });
         });
     }
@@ -121,6 +131,9 @@ export class Server {
 }
 function isNotHttp(error) {
     return error.code === "HPE_INVALID_CONSTANT";
+}
+function isClosed(error) {
+    return isRefused(error) || (error instanceof ProxyFailure && !(error instanceof ProxyRejection));
 }
 export function isRefused(error) {
     return ["ECONNREFUSED", "EADDRNOTAVAIL"].includes(error.code ?? "");

@@ -1,5 +1,6 @@
 import { withoutKeys } from "./text.js";
 const HTTP_PORT = 7600;
+const HTTPS_PORT = 443;
 export class Address extends URL {
     fallback;
     isLowered = false;
@@ -13,7 +14,10 @@ export class Address extends URL {
     }
 }
 export function portOf(url) {
-    return Number(url.port || (url.protocol === "https:" ? 443 : 80));
+    return Number(url.port || (url.protocol === "https:" ? HTTPS_PORT : 80));
+}
+export function hostOf({ hostname }) {
+    return hostname.replace(/^\[|\]$/g, "");
 }
 export function addressesOf(list, reading) {
     const words = String(list ?? "").split(/[\s,]+/);
@@ -27,13 +31,13 @@ function addressOf(address, { isNative, prefersTls }) {
     const url = new Address(text);
     const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
     if (Number(port) > 0) {
-        url.isLowered = isNative && !hasScheme;
+        url.isLowered = isNative && !hasScheme && Number(port) !== HTTPS_PORT;
         url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
     }
     if (hasScheme)
         return url;
     if (url.isLoopback && !prefersTls)
         url.protocol = "http:";
-    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(isNative));
+    url.port = String(port === undefined ? HTTP_PORT : Number(port) - Number(url.isLowered));
     return url;
 }

@@ -3,10 +3,11 @@ import { Log } from "../log.js";
 import { timeoutMillis } from "../time.js";
 import { addressesOf } from "./address.js";
 import { apiKeyOf, caOf, isKeyForTls } from "./credentials.js";
+import { couldUseHttpsProxy, proxyChoiceOf } from "./proxy.js";
 import { hasAddresses, lists, sourcesOf, switchOf } from "./sources.js";
 import { bare } from "./text.js";
 const DEVELOPMENT = { urls: "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620" };
-const OPTIONS = "endpoints urls apiKey ca zone discovery holder patience logger traceparent".split(" ");
+const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent".split(" ");
 export function settingsOf(options, env) {
     const misspelt = Object.keys(options).find((name) => !OPTIONS.includes(name));
     if (misspelt)
@@ -31,6 +32,7 @@ export function settingsOf(options, env) {
     const zoneSource = sourceWith("zone");
     const mayBeTest = zoneSource.file && addresses.every((each) => each.isLoopback && !lists(zoneSource, each));
     const lacksZone = `the server runs with --dev, and lacks the zone ${zoneSource.zone} of ${zoneSource.file}`;
+    const { proxy, file } = sourceWith("proxy");
     return {
         urls: addresses,
         isConfigured: sources.some(hasAddresses),
@@ -39,19 +41,22 @@ export function settingsOf(options, env) {
         zone: zoneSource.zone || undefined,
         devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
+        proxyFor: proxyChoiceOf(proxy ?? "none", file ? `proxy in ${file}` : "proxy or TENURE_PROXY", env),
+        ignoresHttpsProxy: !proxy && addresses.some((address) => couldUseHttpsProxy(address, env)),
         holder: holder ?? `${hostname()}:${process.pid}`,
         patience: timeoutMillis("patience", patience ?? "30s"),
         log,
         traceparent: typeof traceparent === "function" ? traceparent : () => traceparent,
     };
 }
-function sourceOf({ urls, endpoints, apiKey, zone, discovery }) {
+function sourceOf({ urls, endpoints, apiKey, zone, discovery, proxy }) {
     const text = (given) => (typeof given === "string" ? (bare(given) ?? "") : bare(given));
     return {
         urls: urls ?? undefined,
         endpoints: endpoints ?? undefined,
         apiKey: text(apiKey),
         zone: text(zone),
+        proxy: bare(proxy),
         discovery: switchOf("discovery", discovery ?? undefined),
     };
 }

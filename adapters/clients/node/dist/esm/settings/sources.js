@@ -7,7 +7,7 @@ import { bare, readText, withoutKeys } from "./text.js";
 import { parseToml } from "./toml.js";
 export const MACHINE_FILE = "/etc/tenure/client.toml";
 export const UNTRUSTED_FILE = `on Windows, any user may have created ${MACHINE_FILE}: name a file that you trust in TENURE_CLIENT_FILE`;
-const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery"];
+const KEYS = ["endpoints", "urls", "api_key", "zone", "discovery", "proxy"];
 export function hasAddresses({ urls, endpoints }) {
     return (urls ?? endpoints) !== undefined;
 }
@@ -32,7 +32,7 @@ export function sourcesOf(given, env, log) {
     }
     for (const file of files) {
         if (!isOfOtherCluster(file, sources))
-            sources.push({ ...file, apiKey: undefined, discovery: undefined });
+            sources.push({ ...file, apiKey: undefined, discovery: undefined, proxy: undefined });
         else if (file.zone && sources.every(({ zone }) => zone === undefined)) {
             const effect = `its zone ${file.zone} does not apply. Set TENURE_ZONE to choose the zone`;
             log.warnOnce(`${file.file} is skipped, because its API key is of another cluster: ${effect}`);
@@ -69,6 +69,7 @@ function variables(env) {
         endpoints: bare(env["TENURE_ENDPOINTS"]),
         apiKey: bare(env["TENURE_API_KEY"]),
         zone: bare(env["TENURE_ZONE"]),
+        proxy: bare(env["TENURE_PROXY"]),
         discovery: switchOf("TENURE_DISCOVERY", bare(env["TENURE_DISCOVERY"])),
     };
 }
@@ -133,7 +134,7 @@ function readFile(file, log) {
         else if (key === "urls" || key === "endpoints")
             source[key] = addressList(`${place}: ${key}`, value);
         else
-            source[key === "zone" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
+            source[key === "zone" || key === "proxy" ? key : "apiKey"] = textOf(`${place}: ${key}`, value);
         if (key === "zone" && !source.zone)
             log.warnOnce(`${file}: the zone is empty, and ignored: name one, or remove it`);
     }

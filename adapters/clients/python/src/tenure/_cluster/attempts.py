@@ -11,7 +11,7 @@ from .._errors import refusal
 from .._settings.addresses import Address
 from .._steps import Exchange, Failed, Receive, Response, Send, Signal, Sleep, Spawner, Steps
 from .._time import now
-from .hosts import Server
+from .hosts import Server, at_either_port
 from .messages import FIRST_TIMEOUT, ME, TIMEOUT_MAX, Answer, Request, decode
 from .servers import Servers
 from .trust import key_for, trust_for, with_trust
@@ -137,22 +137,8 @@ class Attempts:
         self._keep_open(None)
 
     def make(self, server: Server, index: str) -> Steps[Answer]:
-        """Until one of a server's two ports has answered, either may be the HTTP port."""
-        address = server.host.address
-        try:
-            return (yield from self._at_port(server, address.url, index))
-        except Failed as first:
-            first.forget_frames()
-            is_wrong = first.kind == "not-http" or (first.kind == "refused" and address.is_lowered)
-            if not is_wrong or not address.fallback:
-                raise
-            try:
-                return (yield from self._at_port(server, address.fallback, index))
-            except Failed as second:
-                second.forget_frames()
-                if second.kind not in ("refused", "not-http"):
-                    raise
-            raise
+        """Makes one attempt."""
+        return at_either_port(server.host.address, lambda url: self._at_port(server, url, index))
 
     def _at_port(self, server: Server, url: str, index: str) -> Steps[Answer]:
         attempt = functools.partial(self._counted, server, url, index)
@@ -268,6 +254,7 @@ class Attempts:
                 raise Failed(why, is_unapplied=True)
             raise Failed(why, "rejected", is_unapplied=True, problem=body)
         servers.note_served(server)
+        servers.measure_if_due(server, self._spawner)
         if knows_members and response.status != 401:
             servers.note_members_confirmed()
         if body.get("code") == "unknown-zone" and not request.is_raw:
@@ -309,6 +296,7 @@ class Attempts:
         send = Send(
             url, server.ip, trust, request.method, target, headers, body, timeout, servers.failed_at
         )
+        send.proxy = server.host.proxy
         if request.poll and (self._is_waiting or is_old or request.waits_until is None):
             send.on_connected = self._end_turn
         return send

@@ -2,10 +2,12 @@
 
 import math
 import socket
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from .._settings.addresses import Address, as_ip, split
-from .._steps import Failed, Spawner, Steps
+from .._settings.sources import Settings
+from .._steps import Failed, Result, Spawner, Steps
 from .._time import now
 from .._transport.background import Background
 
@@ -14,7 +16,7 @@ _RESOLVE_INTERVAL = 1.0
 
 @dataclass(slots=True, eq=False)
 class Server:
-    """One IP address of a host. The `ip` is empty while the host's name is not resolved."""
+    """One IP address of a host, or of its proxy. The `ip` is empty until the name is resolved."""
 
     host: "Host"
     ip: str
@@ -26,16 +28,21 @@ class Server:
 
     def __str__(self) -> str:
         url = self.host.address.url
+        if self.host.proxy:
+            return f"{url} through the proxy {self.host.proxy}"
         return url if self.ip in ("", split(url).host) else f"{url} at {self.ip}"
 
 
 class Host:
     """An address from the settings or from an answer. It keeps the last result of the resolver."""
 
-    def __init__(self, address: Address, is_meant_for_key: bool, group: str | None = None) -> None:
+    def __init__(
+        self, settings: Settings, address: Address, is_meant_for_key: bool, group: str | None = None
+    ) -> None:
         """`group` is the group that it must be in, if it comes from an answer."""
         self.address, self.is_meant_for_key, self.group = address, is_meant_for_key, group
-        name = split(address.url).host
+        self.proxy = settings.proxy_for(address)
+        name = (self.proxy or split(address.url)).host
         self._name = None if as_ip(name) else name
         self.servers = [Server(self, "" if self._name else name)]
         self._lookup: Background | None = None
@@ -62,3 +69,21 @@ class Host:
         known = {server.ip: server for server in self.servers}
         ips = dict.fromkeys(str(entry[4][0]) for entry in found)
         self.servers = [known.get(ip) or Server(self, ip) for ip in ips]
+
+
+def at_either_port(address: Address, attempt: Callable[[str], Steps[Result]]) -> Steps[Result]:
+    """Until one of a server's two ports has answered, either may be the HTTP port."""
+    try:
+        return (yield from attempt(address.url))
+    except Failed as first:
+        first.forget_frames()
+        is_wrong = first.kind == "not-http" or (first.kind == "refused" and address.is_lowered)
+        if not is_wrong or not address.fallback:
+            raise
+        try:
+            return (yield from attempt(address.fallback))
+        except Failed as second:
+            second.forget_frames()
+            if second.kind not in ("refused", "not-http"):
+                raise
+        raise

@@ -5,17 +5,16 @@ would grant the same lock a second time. So a server gets requests, and the API 
 has named the same group.
 """
 
-import contextlib
 import math
 from collections.abc import Sequence
 
 from .._settings.addresses import Address, is_loopback, split
 from .._settings.sources import Settings
-from .._steps import Exchange, Failed, Receive, Response, Send, Sleep, Spawner, Steps, log
+from .._steps import Failed, Sleep, Spawner, Steps, log
 from .._time import now
 from .hosts import Host, Server
 from .messages import TIMEOUT_MAX
-from .trust import key_for, trust_for, with_trust
+from .readiness import check_ready
 
 _CHECK_TIMEOUT = 5.0
 # The least time between two checks. The short one applies while requests fail.
@@ -43,7 +42,8 @@ class LearnedGroup:
         skipped = {host.address.url for host in configured}
         urls = (f"{'https' if is_tls else 'http'}://{address}" for address in addresses)
         self.hosts = [
-            known.get(url) or Host(Address(url), source.is_meant_for_key, self.group)
+            known.get(url)
+            or Host(self._settings, Address(url), source.is_meant_for_key, self.group)
             for url in urls
             if url not in skipped and (is_tls or is_loopback(split(url).host))
         ]
@@ -108,26 +108,9 @@ class LearnedGroup:
                 spawner.spawn(self._check(server, spawner), is_optional=True)
 
     def _check(self, server: Server, spawner: Spawner) -> Steps[None]:
-        settings, host, url = self._settings, server.host, server.host.address.url
-
-        def ask() -> Steps[Response]:
-            trust = trust_for(settings, host, url, key_for(settings, host))
-            send = Send(url, server.ip, trust, "GET", "/readyz", {}, None, _CHECK_TIMEOUT)
-            send.needs_new_connection = True
-            exchange: Exchange = yield send
-            with contextlib.closing(exchange):
-                response: Response | None = yield Receive(exchange, _CHECK_TIMEOUT)
-            if not response:
-                raise Failed("no answer", "timeout")
-            return response
-
         try:
-            ready = yield from with_trust(
-                settings, spawner, server, url, lambda: _CHECK_TIMEOUT, ask
-            )
-            if ready.status != 200 or ready.group != self.group:
-                raise Failed("it is not a ready server of the expected group")
+            yield from check_ready(self._settings, spawner, server, self.group, _CHECK_TIMEOUT)
             self.server = self.server or server
         except Failed as failure:
             log.info("GET /readyz at %s failed: %s", server, failure)
-            host.resolve_again()
+            server.host.resolve_again()

@@ -19,6 +19,7 @@ _PAUSE_MIN, _PAUSE_MAX = 0.05, 0.5
 _SILENCE_MIN = 0.1
 _MEMBERS_INTERVAL, _MEMBERS_PATIENCE = 60.0, 10.0
 _NO_SERVER = "no server listens (set `urls` or TENURE_ENDPOINTS, or run `tenure serve --dev`)"
+_IGNORED_PROXY = "HTTPS_PROXY is set, but ignored: to use it, set TENURE_PROXY=env"
 
 
 def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
@@ -158,8 +159,13 @@ class _Rounds:
         return (yield from attempts.pause(max(min(seconds, attempts.left()), 0)))
 
     def _unavailable(self, why_unasked: str) -> Unavailable:
-        configured = [server for host in self._servers.hosts for server in host.servers]
-        is_absent = self._kinds(configured) == {"refused"}
+        servers = self._servers
+        configured = [server for host in servers.hosts for server in host.servers]
+        is_direct = not any(host.proxy for host in servers.hosts)
+        is_absent = is_direct and self._kinds(configured) == {"refused"}
         what = _NO_SERVER if is_absent else "no server served the request"
-        why = (f"{each}: {self._failures.get(each, why_unasked)}" for each in configured)
+        why = [f"{each}: {self._failures.get(each, why_unasked)}" for each in configured]
+        has_no_answer = servers.index == servers.raw_index == "0"
+        if has_no_answer and servers.settings.ignores_https_proxy():
+            why.append(_IGNORED_PROXY)
         return Unavailable("unavailable", f"{what}: {'; '.join(why)}")

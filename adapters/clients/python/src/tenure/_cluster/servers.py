@@ -11,6 +11,7 @@ from .._time import now
 from .hints import members_in, owner_in
 from .hosts import Host, Server
 from .learned import LearnedGroup
+from .quickest import Quickest
 from .turns import RENEWALS_MAX, REQUESTS_MAX, Turns
 
 _NO_CLUSTER = (
@@ -28,7 +29,9 @@ class Servers:
         self.settings, self.patience, self.traceparent = settings, patience, traceparent
         # The name that the program has given its client.
         self.holder: str | None = None
-        self.hosts = [Host(each, settings.is_meant_for_key(each)) for each in settings.addresses]
+        self.hosts = [
+            Host(settings, each, settings.is_meant_for_key(each)) for each in settings.addresses
+        ]
         self.urls = tuple(address.url for address in settings.addresses)
         self.root = f"/v1/zones/{segment(settings.zone)}" if settings.zone else "/v1"
         # Clients with the same scope mean the same lock by a name.
@@ -39,7 +42,9 @@ class Servers:
         self.members: LearnedGroup | None = None
         self.members_version, self.members_confirmed = "0", now()
         self._is_dev = False
-        # The configured server or member that answered last, unless it has failed since.
+        self._group: str | None = None
+        self._quickest = Quickest(settings, self.hosts)
+        # The quickest server, or else the one that answered last, unless it has failed since.
         self._preferred: Server | None = None
         # The time of the last failed attempt. Connections that were idle may be broken too.
         self.failed_at = -math.inf
@@ -87,13 +92,19 @@ class Servers:
         """Takes note of the server that told the outcome of a request."""
         self.served_at = now()
         if not self.is_owner(server):
-            self._preferred = server
+            self._preferred = self._quickest.server() or server
         for group in filter(None, (self.owner, self.members)):
             group.note_served(server)
+
+    def measure_if_due(self, served: Server, spawner: Spawner) -> None:
+        """Looks for a quicker server, while a configured one serves."""
+        if self._group and not served.host.group:
+            self._quickest.measure_if_due(self._preferred or served, self._group, spawner)
 
     def note_failure(self, server: Server, spawner: Spawner) -> None:
         """Turns away from a server, and looks for others."""
         server.failed = self.failed_at = now()
+        self._quickest.note_failure(server)
         if self._preferred is server:
             self._preferred = None
             if self.members:  # an unused member may be gone by now, or be the same machine
@@ -114,7 +125,7 @@ class Servers:
         """Takes note of the members that a response names, if any."""
         if not (hint := members_in(response)):
             return
-        self._is_dev = hint.is_dev
+        self._is_dev, self._group = hint.is_dev, hint.group
         if self.settings.has_discovery:
             known = self._group_named(hint.group, self.members)
             known.set_addresses(hint.addresses, server.host, self.hosts)

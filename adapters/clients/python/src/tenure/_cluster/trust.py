@@ -12,7 +12,7 @@ from .._settings.credentials import authority_of
 from .._settings.sources import Settings
 from .._steps import Failed, Result, Spawner, Steps, log_once
 from .._transport.background import Background
-from .._transport.connections import fetch_chain
+from .._transport.connections import Tunnel, fetch_chain
 from .._transport.tls import Trust, find_authority
 from .hosts import Host, Server
 
@@ -84,13 +84,14 @@ def _find(
     """Fetches the authority's certificate, once for all requests that begin together."""
     if (url, authority) not in _authorities:
         if not server.chain_fetch or not server.chain_fetch.is_running():
-            fetch = functools.partial(_fetch, server.ip, url, authority, seconds)
+            fetch = functools.partial(_fetch, server, url, authority, seconds)
             server.chain_fetch = Background(fetch)
         yield from server.chain_fetch.wait(spawner, seconds, "the server")
 
 
-def _fetch(ip: str, url: str, authority: str, seconds: float) -> None:
-    trust = find_authority(fetch_chain(ip, split(url).port, seconds), authority)
+def _fetch(server: Server, url: str, authority: str, seconds: float) -> None:
+    tunnel = Tunnel(server.host.proxy, split(url)) if server.host.proxy else None
+    trust = find_authority(fetch_chain(server.ip, split(url).port, seconds, tunnel), authority)
     if not trust:
         raise _another_authority()
     _authorities[url, authority] = trust

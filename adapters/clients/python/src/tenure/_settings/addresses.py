@@ -8,7 +8,7 @@ from urllib.parse import urlsplit
 
 from .text import bare
 
-_HTTP_PORT = 7600
+_HTTP_PORT, _HTTPS_PORT = 7600, 443
 
 
 @dataclass(frozen=True)
@@ -21,11 +21,16 @@ class Url:
     path: str
 
     @property
+    def host_and_port(self) -> str:
+        """`HOST:PORT` in ASCII."""
+        host = self.host if self.host.isascii() else self.host.encode("idna").decode()
+        return f"{bracketed(host)}:{self.port}"
+
+    @property
     def host_header(self) -> str:
         """The value of the header `Host`."""
-        host = self.host if self.host.isascii() else self.host.encode("idna").decode()
-        is_usual = self.port == (443 if self.is_tls else 80)
-        return bracketed(host) if is_usual else f"{bracketed(host)}:{self.port}"
+        is_usual = self.port == (_HTTPS_PORT if self.is_tls else 80)
+        return self.host_and_port.rpartition(":")[0] if is_usual else self.host_and_port
 
 
 @functools.lru_cache(maxsize=256)
@@ -33,7 +38,8 @@ def split(url: str) -> Url:
     """Takes the URL of an `Address` apart."""
     parts = urlsplit(url)
     is_tls = parts.scheme == "https"
-    return Url(is_tls, parts.hostname or "", parts.port or (443 if is_tls else 80), parts.path)
+    port = parts.port or (_HTTPS_PORT if is_tls else 80)
+    return Url(is_tls, parts.hostname or "", port, parts.path)
 
 
 @dataclass(frozen=True)
@@ -92,7 +98,7 @@ def _address(address: str, needs_tls: bool, is_native: bool) -> Address:
     url = parts.geturl().rstrip("/") if parts.scheme else at(_HTTP_PORT if port is None else port)
     if not port:
         return Address(url)
-    if is_native and not parts.scheme:
+    if is_native and not parts.scheme and port != _HTTPS_PORT:
         return Address(at(port - 1), url, is_lowered=True)
     return Address(url, at(port - 1))
 

@@ -13,7 +13,7 @@ from .credentials import ApiKey
 from .text import bare, read_file, variable
 
 MACHINE_FILE = Path("/etc/tenure/client.toml")
-_KEYS = ("endpoints", "urls", "api_key", "zone", "discovery")
+_KEYS = ("endpoints", "urls", "api_key", "zone", "discovery", "proxy")
 _ON = ("true", "yes", "on", "1")
 _OFF = ("false", "no", "off", "0")
 
@@ -39,6 +39,7 @@ class SettingsFile:
             self.addresses = self._lists[0] if self._lists else None
             self.listed(needs_tls=False)
             self.api_key, self.zone = self._text("api_key"), self._text("zone")
+            self.proxy = self._text("proxy")
             self.discovery = switch("`discovery`", bare(str(self._table.get("discovery", ""))))
         except ValueError as error:
             raise ValueError(_without_secrets(f"correct {path}: {error}")) from None

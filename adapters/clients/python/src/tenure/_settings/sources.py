@@ -8,6 +8,7 @@ from .._transport.tls import Trust, tls_context
 from .addresses import Address, AddressList, is_loopback, split
 from .credentials import ApiKey, Ca, authority_of
 from .files import SettingsFile, settings_files, switch
+from .proxies import Proxy, ProxySetting, could_use_https_proxy
 from .text import bare, variable
 
 _DEV_SERVERS = AddressList("127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620")
@@ -23,6 +24,7 @@ class Settings:
         ca: str | os.PathLike[str] | None,
         zone: str | None,
         discovery: bool | None,
+        proxy: str | None,
     ) -> None:
         self._addresses = _addresses_in_variables() if urls is None else AddressList(urls)
         api_key = api_key or variable("TENURE_API_KEY")
@@ -31,6 +33,8 @@ class Settings:
         if discovery is None:
             discovery = switch("TENURE_DISCOVERY", variable("TENURE_DISCOVERY"))
         self._discovery = discovery
+        proxy = bare(proxy or "") or variable("TENURE_PROXY")
+        self._proxy = ProxySetting(proxy, "`proxy` or TENURE_PROXY") if proxy else None
         self._file_of_key: SettingsFile | None = None
         # The file that gave the zone, if all addresses are on loopback and it lists none of them.
         self.foreign_zone_file: SettingsFile | None = None
@@ -62,6 +66,14 @@ class Settings:
             address.is_same_server(listed) and split(address.url).is_tls >= split(listed.url).is_tls
             for listed in self._file_of_key.listed(self._needs_tls)
         )
+
+    def proxy_for(self, address: Address) -> Proxy | None:
+        """The forward proxy that leads to this address."""
+        return self._proxy.proxy_for(address) if self._proxy else None
+
+    def ignores_https_proxy(self) -> bool:
+        """Whether HTTPS_PROXY is set, and no source says whether to use it."""
+        return not self._proxy and any(map(could_use_https_proxy, self.addresses))
 
     def _given(self) -> list[Address]:
         return self._addresses.parse(needs_tls=False) if self._addresses else []
@@ -100,6 +112,8 @@ class Settings:
         self._addresses = self._addresses or file.addresses
         if self._discovery is None:
             self._discovery = file.discovery
+        if file.proxy and not self._proxy:
+            self._proxy = ProxySetting(file.proxy, f"`proxy` in {file.path}")
         if file.api_key and not self.api_key:
             self.api_key, self._file_of_key = file.read_api_key(), file
 

@@ -16,8 +16,19 @@ from collections import deque
 from dataclasses import dataclass
 from typing import Any
 
-from .._settings.addresses import split
-from .._steps import IDLE_MAX, Failed, Response, Send, broken, is_untrusted, not_http, untrusted
+from .._settings.addresses import Url, split
+from .._settings.proxies import Proxy
+from .._steps import (
+    IDLE_MAX,
+    Failed,
+    Response,
+    Send,
+    broken,
+    is_untrusted,
+    not_http,
+    refused_by_proxy,
+    untrusted,
+)
 from .._time import now
 from .sockets import close_on_fork, new_socket
 from .tls import INTERNAL_NAME, Trust, shown_chain, tls_context, unverified_context
@@ -89,17 +100,48 @@ def _hub() -> object:
     return (gevent := patched_gevent()) and gevent.get_hub()
 
 
+@dataclass(frozen=True)
+class Tunnel:
+    """The way through a proxy. `HTTPConnection.set_tunnel` tells a status only in a message."""
+
+    proxy: Proxy
+    target: Url
+
+    def open(self, sock: socket.socket) -> None:
+        """Asks the proxy at the other end to connect the socket to the target."""
+        writer, target = _Writer(self.proxy.host, self.proxy.port), self.target.host_and_port
+        writer.request("CONNECT", target, headers={"Host": target, **self.proxy.headers()})
+        sock.sendall(writer.written)
+        # Its buffer takes nothing of TLS, in which the client speaks first.
+        with http.client.HTTPResponse(sock, method="CONNECT") as answer:
+            try:
+                answer.begin()
+            except http.client.HTTPException:
+                raise Failed("the proxy gives no HTTP answer", is_unapplied=True) from None
+        if answer.status != 200:
+            raise refused_by_proxy(answer.status)
+
+
 def _connect(
-    ip: str, port: int, seconds: float, context: ssl.SSLContext | None, name: str | None
+    ip: str,
+    port: int,
+    seconds: float,
+    context: ssl.SSLContext | None,
+    name: str | None,
+    tunnel: Tunnel | None,
 ) -> socket.socket:
     """Unlike `socket.create_connection`, it covers a fork while the socket connects."""
     deadline, family = now() + seconds, socket.AF_INET6 if ":" in ip else socket.AF_INET
+    port = tunnel.proxy.port if tunnel else port
     with contextlib.ExitStack() as on_failure:
         sock = on_failure.enter_context(new_socket((family, socket.SOCK_STREAM, 0)))
         sock.settimeout(seconds)
         # Only `getaddrinfo` knows the interface of a link-local address.
         sock.connect(socket.getaddrinfo(ip, port)[0][4] if "%" in ip else (ip, port))
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if tunnel:
+            sock.settimeout(max(deadline - now(), 0.001))
+            tunnel.open(sock)
         if context:
             tls = context.wrap_socket(sock, server_hostname=name, do_handshake_on_connect=False)
             sock = on_failure.enter_context(close_on_fork(tls))
@@ -110,10 +152,10 @@ def _connect(
         return sock
 
 
-def fetch_chain(ip: str, port: int, seconds: float) -> list[bytes]:
+def fetch_chain(ip: str, port: int, seconds: float, tunnel: Tunnel | None = None) -> list[bytes]:
     """The cluster's own certificates, as a server shows them. Nothing is sent or verified."""
     try:
-        with _connect(ip, port, seconds, unverified_context(), INTERNAL_NAME) as connection:
+        with _connect(ip, port, seconds, unverified_context(), INTERNAL_NAME, tunnel) as connection:
             return shown_chain(connection)
     except ssl.SSLEOFError as error:  # a balancer has no server at the moment
         raise _failure(error, is_unapplied=True) from None
@@ -132,8 +174,9 @@ class _Connection:
         trust = send.trust
         context = tls_context(trust) if trust else None
         name = trust.server_name(url.host) if trust else None
+        tunnel = Tunnel(send.proxy, url) if send.proxy else None
         try:
-            self.socket = _connect(send.ip, url.port, send.timeout, context, name)
+            self.socket = _connect(send.ip, url.port, send.timeout, context, name, tunnel)
         except OSError as error:
             if is_untrusted(error, trust):
                 raise untrusted(error, trust) from None
@@ -229,7 +272,7 @@ class Pool:
     """The idle connections of a process. It needs no mutex, since deques are atomic."""
 
     def __init__(self) -> None:
-        self._servers: dict[tuple[str, str, Trust | None], _Server] = {}
+        self._servers: dict[tuple[str, str, Trust | None, Proxy | None], _Server] = {}
 
     def send(self, send: Send) -> Exchange:
         """Connects if necessary, and sends the request."""
@@ -242,7 +285,7 @@ class Pool:
         if send.body or send.method not in ("GET", "DELETE"):
             writer.putheader("Content-Length", str(len(send.body or b"")))
         writer.endheaders(send.body)
-        idle = self._idle(send)
+        idle = deque[_Connection](maxlen=0) if send.bypasses_pool else self._idle(send)
         connection = _reusable(idle, send) or _Connection(send)
         if send.on_connected:
             send.on_connected()
@@ -254,7 +297,7 @@ class Pool:
 
     def _idle(self, send: Send) -> deque[_Connection]:
         """A new server replaces the unused ones, since the addresses of a name come and go."""
-        key, present = (send.url, send.ip, send.trust), now()
+        key, present = (send.url, send.ip, send.trust, send.proxy), now()
         if not (server := self._servers.get(key)):
             for other, old in self._servers.copy().items():
                 if present - old.used > IDLE_MAX:

@@ -11,7 +11,17 @@ import aiohttp
 from yarl import URL
 
 from .._settings.addresses import bracketed, split
-from .._steps import IDLE_MAX, Failed, Response, Send, broken, is_untrusted, not_http, untrusted
+from .._steps import (
+    IDLE_MAX,
+    Failed,
+    Response,
+    Send,
+    broken,
+    is_untrusted,
+    not_http,
+    refused_by_proxy,
+    untrusted,
+)
 from .._time import now
 from .sockets import new_socket
 from .tls import tls_context
@@ -106,8 +116,9 @@ def _session() -> aiohttp.ClientSession:
 async def _request(session: aiohttp.ClientSession, send: Send) -> Response | Exception:
     """Returns a failure, since no one may be left to take an exception."""
     _sending.set(send)
-    url, trust = split(send.url), send.trust
-    place = f"{'https' if url.is_tls else 'http'}://{bracketed(send.ip)}:{url.port}{url.path}"
+    url, trust, proxy = split(send.url), send.trust, send.proxy
+    server = url.host_and_port if proxy else f"{bracketed(send.ip)}:{url.port}"
+    place = f"{'https' if url.is_tls else 'http'}://{server}{url.path}"
     try:
         async with session.request(
             send.method,
@@ -118,6 +129,8 @@ async def _request(session: aiohttp.ClientSession, send: Send) -> Response | Exc
             allow_redirects=False,
             ssl=tls_context(trust) if trust else True,
             server_hostname=trust.server_name(url.host) if trust else None,
+            proxy=f"http://{bracketed(send.ip)}:{proxy.port}" if proxy else None,
+            proxy_headers=proxy.headers() if proxy else None,
         ) as response:
             content = await response.read()
             return Response.of(response.status, response.headers.get, content)
@@ -127,6 +140,8 @@ async def _request(session: aiohttp.ClientSession, send: Send) -> Response | Exc
         if is_untrusted(error.os_error, trust):
             return untrusted(error.os_error, trust)
         return broken(error, is_unapplied=True)
+    except aiohttp.ClientHttpProxyError as error:
+        return refused_by_proxy(error.status)
     except aiohttp.ClientResponseError:
         return not_http()
     except (aiohttp.ClientError, OSError) as error:
