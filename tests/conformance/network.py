@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import socket
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
@@ -51,6 +52,8 @@ class Network:
         self.accepted = 0
         self.sent: list[bytes] = []
         self.answered: list[bytes] = []
+        # How many bytes each server has got.
+        self.received = Counter[int]()
         self._listeners: list[asyncio.Server] = []
         self._connections: set[_Connection] = set()
         self._silent: set[int] = set()
@@ -123,6 +126,7 @@ class Network:
                 self.last_used = connection.server
             else:
                 self.last_asked = connection.server
+                self.received[connection.server] += len(data)
             if delay:
                 asyncio.get_running_loop().call_later(delay, _write, sink, data)
             else:

@@ -1,7 +1,6 @@
 """A client with several addresses prefers the server that answers clearly sooner."""
 
 import asyncio
-import statistics
 import time
 
 from scene import LONG, Client, Scene
@@ -13,13 +12,11 @@ TWO_MEASUREMENTS_SECONDS = 28
 
 
 async def server_in_use(s: Scene, client: Client) -> int:
-    """The one that gives most of a few answers. Others may answer a measurement meanwhile."""
-    servers = []
-    for _ in range(5):
-        await client.send("verify", name=s.name, fence="1")
-        servers.append(client.network.last_used)
-        await asyncio.sleep(0.2)
-    return statistics.mode(servers)
+    """The one that gets the next request. Its size tells it from a measurement, also with TLS."""
+    await asyncio.sleep(0.5)
+    before = client.network.received.copy()
+    await client.send("push", queue=f"{s.name}-queue", data="x" * 8000)
+    return (client.network.received - before).most_common(1)[0][0]
 
 
 @lengthy
@@ -36,7 +33,7 @@ async def a_client_moves_to_the_quickest_server_beside_a_waiting_claim(s: Scene)
     assert await server_in_use(s, client) == 0
     while await server_in_use(s, client) != 2:
         pass
-    for _ in range(5):  # the answers to the claim must not draw it back
+    for _ in range(10):  # the answers to the claim must not draw it back
         assert await server_in_use(s, client) == 2
     assert [each["ticket"] for each in (await s.view())["waiters"]] == [waiter["ticket"]]
     await first.then("release")

@@ -10,13 +10,15 @@ async function cluster(t: TestContext) {
     const pass = suspender(t);
     const events = new EventEmitter();
     const add = async (name: string, trip: number, group = "Perth") => {
-        const does = { trip, group, fails: false, sockets: new Set<unknown>() };
+        const does = { trip, group, fails: false, isQuorumOnly: false, sockets: new Set<unknown>() };
         const { urls } = await mock(t, ({ url, response }) => {
             response.setHeader("tenure-members", JSON.stringify({ version: "1", group, addresses: [] }));
             response.setHeader("tenure-group", does.group);
             if (url === "/readyz") pass(does.trip);
             else does.sockets.add(response.socket);
-            return does.fails ? problem(503, "not-ready") : [200, { item: name }];
+            return does.fails || (does.isQuorumOnly && url !== "/readyz")
+                ? problem(503, "not-ready")
+                : [200, { item: name }];
         });
         return Object.assign(does, { urls });
     };
@@ -47,6 +49,15 @@ test("a client moves after two wins, and stays until that server fails", async (
     assert.equal(await used(), "a");
     b.fails = false;
     assert.equal(await used(), "a");
+    assert.equal(await usedAfter(11_000, 11_000), "ab");
+});
+
+test("a ready server that serves nothing is chosen once", async (t) => {
+    const { b, usedAfter } = await cluster(t);
+    b.isQuorumOnly = true;
+    assert.equal(await usedAfter(301_000, 301_000), "aa");
+    b.isQuorumOnly = false;
+    assert.equal(await usedAfter(301_000, 301_000), "aa");
 });
 
 test("a small gain, a single win and another group do not count", async (t) => {

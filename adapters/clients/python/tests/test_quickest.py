@@ -4,6 +4,7 @@ import dataclasses
 import json
 import unittest
 
+import tenure
 from support import URL
 from tenure._steps import Failed, Response, Send
 from tenure._transport.connections import Pool
@@ -15,6 +16,8 @@ MEMBERS = json.dumps({"group": "Perth", "addresses": [], "version": "1"})
 class Quickest(Core):
     def setUp(self) -> None:
         super().setUp()
+        self.client = tenure.Client(["http://a", "http://b"])  # with the simulated clock
+        self.quorum_only = ""
         self.trips = {"a": 0.08, "b": 0.001}
         self.ready = dict.fromkeys("ab", Response(200, None, b"{}", group="Perth"))
         self.serve = self.outcome
@@ -24,6 +27,8 @@ class Quickest(Core):
             return Failed("refused", "refused")
         self.time += self.trips[name]
         if send.target != "/readyz":
+            if name == self.quorum_only:
+                return answer(503, code="not-ready")
             return dataclasses.replace(answer(), members=MEMBERS)
         self.assertEqual((send.headers, send.bypasses_pool), ({}, True))
         return self.ready[name]
@@ -64,7 +69,12 @@ class Quickest(Core):
         del self.trips["b"]
         self.push()
         self.trips["b"] = 0.001
-        self.assertEqual(self.used_after(1), "a")
+        self.assertEqual(self.used_after(1, 11, 11), "aab")
+
+    def test_a_ready_server_that_serves_nothing_is_chosen_once(self) -> None:
+        self.quorum_only = "b"
+        self.used_after(*[301] * 6)
+        self.assertEqual([name for _, name in self.route()].count("b"), 1)
 
 
 class Connections(unittest.TestCase):

@@ -135,6 +135,7 @@ export class Directory {
     onServed(server: Server, isApi: boolean): void {
         if (server.place.role === "configured") {
             this.#preferred = server;
+            this.#quickest.onServed(server);
             if (this.#group && this.#quickest.isDue)
                 void this.#quickest.measure(this.configured, this.preferred, this.#group);
         }

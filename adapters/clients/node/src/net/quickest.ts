@@ -19,6 +19,8 @@ export class Quickest {
     #chosen: Server | undefined;
     /** The servers that were quicker in the last measurement. */
     #winners: Server[] = [];
+    /** Those that were chosen, and have not served since. A quorum-only server is ready, too. */
+    readonly #unproven = new WeakSet<Server>();
 
     constructor(log: Log) {
         this.#log = log;
@@ -33,9 +35,15 @@ export class Quickest {
         return now() >= this.#due;
     }
 
+    onServed(server: Server): void {
+        this.#unproven.delete(server);
+    }
+
     onFailure(server: Server): void {
         this.#winners = [];
-        if (this.#chosen === server) this.#chosen = undefined;
+        if (this.#chosen !== server) return;
+        this.#chosen = undefined;
+        this.#due = now() + INTERVAL_MS.early;
     }
 
     close(): void {
@@ -62,10 +70,12 @@ export class Quickest {
 
     #compare(own: number, times: Map<Server, number>): void {
         const limit = own - Math.max(GAIN.ms, own * GAIN.share);
-        const ranking = [...times].sort(([, one], [, other]) => one - other);
+        const ranking = [...times]
+            .filter(([server]) => !this.#unproven.has(server))
+            .sort(([, one], [, other]) => one - other);
         const winners = ranking.filter(([, time]) => time <= limit).map(([server]) => server);
         const proved = winners.find((server) => this.#winners.includes(server));
-        this.#chosen = proved ?? this.#chosen;
+        if (proved) this.#unproven.add((this.#chosen = proved));
         this.#winners = proved ? [] : winners;
         if (this.#winners.length > 0) this.#due = now() + INTERVAL_MS.early;
     }

@@ -108,6 +108,7 @@ class Directory {
     onServed(server, isApi) {
         if (server.place.role === "configured") {
             this.#preferred = server;
+            this.#quickest.onServed(server);
             if (this.#group && this.#quickest.isDue)
                 void this.#quickest.measure(this.configured, this.preferred, this.#group);
         }

@@ -7,6 +7,7 @@ export declare class Quickest {
     /** The one that has won twice in a row, unless it has failed since. */
     get server(): Server | undefined;
     get isDue(): boolean;
+    onServed(server: Server): void;
     onFailure(server: Server): void;
     close(): void;
     /** Asks one at a time, or the handshake with one would count against another. It never rejects. */

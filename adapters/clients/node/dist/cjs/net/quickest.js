@@ -18,6 +18,8 @@ class Quickest {
     #chosen;
     /** The servers that were quicker in the last measurement. */
     #winners = [];
+    /** Those that were chosen, and have not served since. A quorum-only server is ready, too. */
+    #unproven = new WeakSet();
     constructor(log) {
         this.#log = log;
     }
@@ -28,10 +30,15 @@ class Quickest {
     get isDue() {
         return (0, time_js_1.now)() >= this.#due;
     }
+    onServed(server) {
+        this.#unproven.delete(server);
+    }
     onFailure(server) {
         this.#winners = [];
-        if (this.#chosen === server)
-            this.#chosen = undefined;
+        if (this.#chosen !== server)
+            return;
+        this.#chosen = undefined;
+        this.#due = (0, time_js_1.now)() + INTERVAL_MS.early;
     }
     close() {
         this.#closer.abort();
@@ -58,10 +65,13 @@ class Quickest {
     }
     #compare(own, times) {
         const limit = own - Math.max(GAIN.ms, own * GAIN.share);
-        const ranking = [...times].sort(([, one], [, other]) => one - other);
+        const ranking = [...times]
+            .filter(([server]) => !this.#unproven.has(server))
+            .sort(([, one], [, other]) => one - other);
         const winners = ranking.filter(([, time]) => time <= limit).map(([server]) => server);
         const proved = winners.find((server) => this.#winners.includes(server));
-        this.#chosen = proved ?? this.#chosen;
+        if (proved)
+            this.#unproven.add((this.#chosen = proved));
         this.#winners = proved ? [] : winners;
         if (this.#winners.length > 0)
             this.#due = (0, time_js_1.now)() + INTERVAL_MS.early;

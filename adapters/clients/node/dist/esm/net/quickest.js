@@ -10,6 +10,7 @@ export class Quickest {
     #due = now() + INTERVAL_MS.early;
     #chosen;
     #winners = [];
+    #unproven = new WeakSet();
     constructor(log) {
         this.#log = log;
     }
@@ -19,10 +20,15 @@ export class Quickest {
     get isDue() {
         return now() >= this.#due;
     }
+    onServed(server) {
+        this.#unproven.delete(server);
+    }
     onFailure(server) {
         this.#winners = [];
-        if (this.#chosen === server)
-            this.#chosen = undefined;
+        if (this.#chosen !== server)
+            return;
+        this.#chosen = undefined;
+        this.#due = now() + INTERVAL_MS.early;
     }
     close() {
         this.#closer.abort();
@@ -48,10 +54,13 @@ export class Quickest {
     }
     #compare(own, times) {
         const limit = own - Math.max(GAIN.ms, own * GAIN.share);
-        const ranking = [...times].sort(([, one], [, other]) => one - other);
+        const ranking = [...times]
+            .filter(([server]) => !this.#unproven.has(server))
+            .sort(([, one], [, other]) => one - other);
         const winners = ranking.filter(([, time]) => time <= limit).map(([server]) => server);
         const proved = winners.find((server) => this.#winners.includes(server));
-        this.#chosen = proved ?? this.#chosen;
+        if (proved)
+            this.#unproven.add((this.#chosen = proved));
         this.#winners = proved ? [] : winners;
         if (this.#winners.length > 0)
             this.#due = now() + INTERVAL_MS.early;

@@ -24,17 +24,23 @@ class Quickest:
         self._chosen: Server | None = None
         # The servers that were quicker in the last measurement.
         self._winners: set[Server] = set()
+        # Those that were chosen, and have not served since. A quorum-only server is ready, too.
+        self._unproven: set[Server] = set()
 
     def server(self) -> Server | None:
         """The one that has won twice in a row, unless it has failed or left its name since."""
         chosen = self._chosen
         return chosen if chosen and chosen in chosen.host.servers else None
 
+    def note_served(self, server: Server) -> None:
+        """Lets it be chosen again."""
+        self._unproven.discard(server)
+
     def note_failure(self, server: Server) -> None:
         """Forgets the comparisons, since the client may be changing servers."""
         self._winners = set()
         if self._chosen is server:
-            self._chosen = None
+            self._chosen, self._due = None, now() + _EARLY_INTERVAL
 
     def measure_if_due(self, own: Server, group: str, spawner: Spawner) -> None:
         """Compares the servers of this group with `own`, in the background."""
@@ -58,9 +64,11 @@ class Quickest:
 
     def _compare(self, own: float, times: dict[Server, float]) -> None:
         limit = own - max(_GAIN_MIN, own * _GAIN_SHARE)
-        winners = {server for server, time in times.items() if time <= limit}
+        winners = {server for server, time in times.items() if time <= limit} - self._unproven
         if proved := winners & self._winners:
-            self._chosen, winners = min(proved, key=times.__getitem__), set()
+            best = min(proved, key=times.__getitem__)
+            self._unproven.add(best)
+            self._chosen, winners = best, set()
         elif winners:
             self._due = now() + _EARLY_INTERVAL
         self._winners = winners

@@ -91,6 +91,7 @@ class Servers:
     def note_served(self, server: Server) -> None:
         """Takes note of the server that told the outcome of a request."""
         self.served_at = now()
+        self._quickest.note_served(server)
         if not self.is_owner(server):
             self._preferred = self._quickest.server() or server
         for group in filter(None, (self.owner, self.members)):
