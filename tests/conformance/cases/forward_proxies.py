@@ -77,6 +77,7 @@ async def a_forward_proxy_that_refuses_is_named_without_its_password(s: Scene) -
     assert not shows_password(error.detail + driver.program.errors)
 
 
+@lengthy
 @with_tinyproxy
 async def the_forward_proxy_of_the_environment_is_used_only_on_request(s: Scene) -> None:
     proxy = await proxy_to_server(s)

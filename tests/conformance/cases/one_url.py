@@ -132,6 +132,7 @@ async def outlasts_restart_of_ingress(s: Scene, ingress: Proxy) -> None:
     await outlasts_restart(s, await client_at(s, driver, ingress.url), ingress.daemon)
 
 
+@lengthy
 @slow
 @needs("nginx")
 @through_proxies

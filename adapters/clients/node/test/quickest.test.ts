@@ -15,7 +15,7 @@ async function cluster(t: TestContext) {
             response.setHeader("tenure-members", JSON.stringify({ version: "1", group, addresses: [] }));
             response.setHeader("tenure-group", does.group);
             if (url === "/readyz") pass(does.trip);
-            else does.sockets.add(response.socket);
+            does.sockets.add(response.socket);
             return does.fails || (does.isQuorumOnly && url !== "/readyz")
                 ? problem(503, "not-ready")
                 : [200, { item: name }];
@@ -44,7 +44,7 @@ async function cluster(t: TestContext) {
 test("a client moves after two wins, and stays until that server fails", async (t) => {
     const { a, b, used, usedAfter } = await cluster(t);
     assert.equal(await usedAfter(11_000, 11_000), "ab");
-    assert.equal(a.sockets.size, 1, "a measurement has taken the idle connection");
+    assert.equal(a.sockets.size, 3, "the requests share one connection, and each measurement has its own");
     b.fails = true;
     assert.equal(await used(), "a");
     b.fails = false;
