@@ -68,6 +68,11 @@ type Config struct {
 	// Default: TENURE_DISCOVERY, else [On].
 	Discovery Switch
 
+	// Proxy is a forward proxy for connections with TLS: a URL such as
+	// http://USER:PASSWORD@HOST:PORT, "env" for HTTPS_PROXY and NO_PROXY, or "none".
+	// Default: TENURE_PROXY, else none.
+	Proxy string
+
 	// IgnoreEnv keeps the client from reading these variables and both files.
 	IgnoreEnv bool
 
@@ -113,7 +118,7 @@ func New(config Config) (*Client, error) {
 	if config.Patience < 0 {
 		return nil, errors.New("tenure: the patience must not be negative")
 	}
-	arguments := settings.Arguments{URLs: config.URLs, APIKey: config.APIKey, CA: config.CA, Zone: config.Zone, IgnoreEnv: config.IgnoreEnv}
+	arguments := settings.Arguments{URLs: config.URLs, APIKey: config.APIKey, CA: config.CA, Zone: config.Zone, Proxy: config.Proxy, IgnoreEnv: config.IgnoreEnv}
 	if isOn := config.Discovery == On; config.Discovery != 0 {
 		arguments.Discovery = &isOn
 	}

@@ -24,7 +24,7 @@ type request struct {
 	URLs, Endpoints []string
 	Discovery       *bool
 	APIKey          string `json:"api_key"`
-	CA, Zone        string
+	CA, Zone, Proxy string
 	Patience        int64 `json:"patience_ms"`
 
 	Name, Limits, Labels string

@@ -121,7 +121,7 @@ func book(ctx context.Context, c *tenure.Client, r request) (object, error) {
 }
 
 func connect(r request) error {
-	config := tenure.Config{URLs: r.URLs, APIKey: r.APIKey, CA: r.CA, Zone: r.Zone, Patience: millis(r.Patience)}
+	config := tenure.Config{URLs: r.URLs, APIKey: r.APIKey, CA: r.CA, Zone: r.Zone, Proxy: r.Proxy, Patience: millis(r.Patience)}
 	if r.URLs == nil {
 		config.URLs = r.Endpoints // either port will do
 	}

@@ -66,7 +66,7 @@ func parseAddress(text string, isNative bool) (Address, error) {
 		a.Port = 443
 	case err != nil || port < 1 || port > 65535:
 		return Address{}, invalid
-	case isNative && !hasScheme:
+	case isNative && !hasScheme && port != 443: // that is a proxy's, and a firewall may drop 442
 		a.Port, a.Fallback = port-1, port
 	default:
 		a.Port, a.Fallback = port, port-1

@@ -20,7 +20,7 @@ var machineFile = "/etc/tenure/client.toml"
 // currentAccount is a variable for tests.
 var currentAccount = user.Current
 
-var settingNames = []string{"endpoints", "urls", "api_key", "zone", "discovery"}
+var settingNames = []string{"endpoints", "urls", "api_key", "zone", "discovery", "proxy"}
 
 // readLogin reads what `tenure login` has stored.
 func readLogin() (*source, error) {
@@ -98,6 +98,8 @@ func (s *source) set(e entry) (err error) {
 		s.urls, err = addressesOf(e.value, false)
 	case "api_key":
 		s.apiKey, err = textOf(e.value)
+	case "proxy":
+		s.proxy, err = textOf(e.value)
 	case "zone":
 		if s.zone, err = textOf(e.value); s.zone == "" {
 			s.warn(e, "is empty, and so ignored: name a zone, or remove the line")

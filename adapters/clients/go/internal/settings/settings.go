@@ -18,6 +18,7 @@ type Arguments struct {
 	URLs             []string
 	APIKey, CA, Zone string
 	Discovery        *bool
+	Proxy            string
 	IgnoreEnv        bool
 }
 
@@ -30,6 +31,9 @@ type Settings struct {
 	Discovery bool
 	Warnings  []string
 
+	Proxy             *Proxy // or nil
+	IgnoresHTTPSProxy bool   // that variable is set, and no source has the setting
+
 	// DoubtfulZoneFile is the file that names the zone, if all addresses are on loopback
 	// and it lists none. A development server there need not have that zone.
 	DoubtfulZoneFile string
@@ -40,6 +44,7 @@ type source struct {
 	urls, endpoints  []Address
 	apiKey, ca, zone string
 	discovery        *bool
+	proxy            string
 	file             string // its path, if it is a file
 	warnings         []string
 	followsAddresses bool  // an earlier source has given them
@@ -63,12 +68,12 @@ func merge(arguments Arguments) (*Settings, error) {
 		return nil, err
 	}
 	s := &Settings{APIKey: func() Key { return "" }}
-	var keySource *source
+	var keySource, proxySource *source
 	var discovery *bool
 	for _, from := range sources {
 		s.Warnings = append(s.Warnings, from.warnings...)
 		from.followsAddresses = s.Addresses != nil
-		addsMore := s.Addresses == nil || discovery == nil && from.discovery != nil
+		addsMore := s.Addresses == nil || discovery == nil && from.discovery != nil || proxySource == nil && from.proxy != ""
 		if from.file != "" && (s.isTestServerFor(from) || addsMore && s.isOfAnotherCluster(from)) {
 			continue
 		}
@@ -81,9 +86,16 @@ func merge(arguments Arguments) (*Settings, error) {
 				return nil, from.blame(err)
 			}
 		}
+		if proxySource == nil && from.proxy != "" {
+			proxySource = from
+			if s.Proxy, err = parseProxy(from.proxy); err != nil {
+				return nil, from.blame(err)
+			}
+		}
 		s.CA, discovery = cmp.Or(s.CA, from.ca), cmp.Or(discovery, from.discovery)
 	}
 	s.Discovery = discovery == nil || *discovery
+	s.IgnoresHTTPSProxy = proxySource == nil && !arguments.IgnoreEnv && httpsProxy() != ""
 	zoneSource, err := s.chooseZone(sources)
 	if err != nil {
 		return nil, err
@@ -155,6 +167,7 @@ func (s *Settings) completeAddresses(keySource *source) error {
 func readSources(arguments Arguments) ([]*source, error) {
 	urls, err := parseAddresses(arguments.URLs, false)
 	given := &source{urls: urls, apiKey: unquoted(arguments.APIKey), ca: arguments.CA, zone: arguments.Zone, discovery: arguments.Discovery}
+	given.proxy = unquoted(arguments.Proxy)
 	sources := []*source{given}
 	if err != nil || arguments.IgnoreEnv {
 		return sources, err
@@ -172,7 +185,7 @@ func readSources(arguments Arguments) ([]*source, error) {
 }
 
 func readEnvironment(needsAddresses bool) (s *source, err error) {
-	s = &source{apiKey: env("TENURE_API_KEY"), ca: env("TENURE_CA"), zone: env("TENURE_ZONE")}
+	s = &source{apiKey: env("TENURE_API_KEY"), ca: env("TENURE_CA"), zone: env("TENURE_ZONE"), proxy: env("TENURE_PROXY")}
 	if text := env("TENURE_DISCOVERY"); text != "" {
 		if s.discovery = parseSwitch(text); s.discovery == nil {
 			return nil, fmt.Errorf("TENURE_DISCOVERY is %q: set it to true or false", text)

@@ -23,18 +23,17 @@ var (
 
 var plainDialer = &net.Dialer{Timeout: maxTimeout} // a dial outlives its request
 
-// newPool returns a pool of HTTP/1.1 connections, which uses no proxy.
+// newPool returns a pool of HTTP/1.1 connections.
 //
 // It repeats a read or a request with a key if a reused connection breaks. That
 // is safe: the copy has the same Idempotency-Key and Sent-After.
 func newPool(s *server, authority string) *http.Transport {
 	dial := func(ctx context.Context, _, hostPort string) (net.Conn, error) {
 		_, port, _ := net.SplitHostPort(hostPort) // the pool has written it
-		target := net.JoinHostPort(s.ip, port)
 		if s.host.Scheme == "http" {
-			return expectHTTP(plainDialer.DialContext(ctx, "tcp", target))
+			return expectHTTP(s.connect(ctx, port))
 		}
-		return expectHTTP(s.host.t.trust.dial(ctx, target, s.host.Address, authority))
+		return expectHTTP(s.host.t.trust.dial(ctx, s, port, authority))
 	}
 	return &http.Transport{
 		DialContext:         dial,

@@ -66,7 +66,8 @@ func hasCode(err error, code string) bool {
 // the same way.
 func isPermanent(err error) bool {
 	foreign, _ := err.(foreignAnswer)
-	return isUntrusted(err) || isUnauthenticated(err) || foreign.status == 401 || foreign.status == 403 || foreign.status == 413
+	return isUntrusted(err) || isUnauthenticated(err) || errors.Is(err, errProxyCredentials) ||
+		foreign.status == 401 || foreign.status == 403 || foreign.status == 413
 }
 
 func isUnauthenticated(err error) bool {
@@ -84,6 +85,11 @@ func isForAnotherHost(err error) bool {
 func isRefused(err error) bool {
 	const refusedOnWindows = syscall.Errno(10061)
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, refusedOnWindows)
+}
+
+// mayNeedProxy reports whether a network without direct connections would cause the failure.
+func mayNeedProxy(err error) bool {
+	return err == errTimeout || errors.As(err, new(net.Error))
 }
 
 // isUnreachable reports whether no connection could be opened.

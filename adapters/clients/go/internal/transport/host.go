@@ -18,9 +18,11 @@ const lookupInterval = time.Second
 // of its name. It keeps these until a lookup finds others.
 type host struct {
 	settings.Address
-	t     *Transport
-	list  *learned // nil if it is configured
-	group string   // if it is learned: the group that it must be in
+	t      *Transport
+	list   *learned        // nil if it is configured
+	group  string          // if it is learned: the group that it must be in
+	proxy  *settings.Proxy // or nil
+	dialed string          // the name to look up: its own, or that of its proxy
 
 	mu         sync.Mutex
 	resolved   []*server     // until a lookup succeeds, one server without an IP address
@@ -31,10 +33,13 @@ type host struct {
 }
 
 func newHost(t *Transport, a settings.Address, list *learned, group string) *host {
-	h := &host{Address: a, t: t, list: list, group: group}
+	h := &host{Address: a, t: t, list: list, group: group, dialed: a.Host}
+	if t.proxy.Serves(a) {
+		h.proxy, h.dialed = t.proxy, t.proxy.Host
+	}
 	h.resolved = []*server{{host: h}}
 	if h.isIP() {
-		h.resolved[0].ip = a.Host
+		h.resolved[0].ip = h.dialed
 	}
 	return h
 }
@@ -48,7 +53,7 @@ func lookUp(ctx context.Context, name string) (ips []string, _ error) {
 }
 
 func (h *host) isIP() bool {
-	_, err := netip.ParseAddr(h.Host)
+	_, err := netip.ParseAddr(h.dialed)
 	return err == nil
 }
 
@@ -68,7 +73,7 @@ func (h *host) awaitLookup(ctx context.Context, timeout time.Duration) error {
 	case <-ctx.Done():
 	case <-time.After(timeout):
 	}
-	return &net.DNSError{Name: h.Host, Err: "no answer", IsTimeout: true}
+	return &net.DNSError{Name: h.dialed, Err: "no answer", IsTimeout: true}
 }
 
 // refresh looks the name up in the background, unless a lookup is running or recent.
@@ -85,7 +90,7 @@ func (h *host) refresh() (ended <-chan struct{}) {
 func (h *host) update(began time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), maxTimeout)
 	defer cancel()
-	ips, err := h.t.resolve(ctx, h.Host)
+	ips, err := h.t.resolve(ctx, h.dialed)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	defer close(h.lookedUp)
@@ -156,7 +161,7 @@ func (t *Transport) noteServed(s *server) {
 	t.owner.noteServed(s)
 	t.members.noteServed(s)
 	if !s.isLearned() {
-		t.preferred.Store(s)
+		t.noteConfiguredServed(s)
 	}
 }
 
@@ -176,8 +181,5 @@ func (t *Transport) noteFailure(s *server) {
 	s.host.refresh()
 	t.owner.noteFailure(s)
 	t.members.noteFailure(s)
-	preferred := t.preferred.Load()
-	if all := t.configured(); all[0] == s {
-		t.preferred.CompareAndSwap(preferred, all[1%len(all)])
-	}
+	t.leave(s)
 }

@@ -279,9 +279,12 @@ func (c *call) unavailable() error {
 		reasons = append(reasons, fmt.Sprintf("%v: %v", s, err))
 	}
 	slices.Sort(reasons)
+	if c.t.ignoresHTTPSProxy && slices.ContainsFunc(c.tellingFailures(), mayNeedProxy) {
+		reasons = append(reasons, "HTTPS_PROXY is set but ignored: to use it, set TENURE_PROXY=env")
+	}
 	summary := "no server served the request"
 	switch failures := c.tellingFailures(); {
-	case all(failures, isRefused):
+	case all(failures, isRefused) && c.t.proxy == nil:
 		summary = "no server listens (set Config.URLs, TENURE_ENDPOINTS or TENURE_URLS, or run `tenure serve --dev`)"
 	case all(failures, isForAnotherHost):
 		summary = "no server's certificate names the host in its URL (use a host that it names)"

@@ -18,7 +18,7 @@ import (
 
 const maxBody = 64 << 20
 
-// A server is one IP address of a host.
+// A server is one IP address of a host, or of its proxy.
 type server struct {
 	host        *host
 	ip          string       // or "" if the host's name is not resolved yet
@@ -56,7 +56,10 @@ func (s *server) isLearned() bool { return s.host.list != nil }
 
 func (s *server) String() string {
 	text := s.host.Scheme + "://" + s.host.HostPort(cmp.Or(int(s.httpPort.Load()), s.host.Port))
-	if s.ip != "" && s.ip != s.host.Host {
+	if s.host.proxy != nil {
+		text += " through the proxy " + s.host.proxy.String()
+	}
+	if s.ip != "" && s.ip != s.host.dialed {
 		text += " at " + s.ip
 	}
 	return text
@@ -86,7 +89,7 @@ func (s *server) roundTrip(ctx context.Context, e exchange) (*response, error) {
 	}
 	res, err := s.roundTripAt(ctx, s.host.Port, e)
 	isGuess := s.host.Fallback > s.host.Port // the user has not named the first port
-	if s.host.Fallback == 0 || !errors.Is(err, errNotHTTP) && !(isGuess && isRefused(err)) {
+	if s.host.Fallback == 0 || !errors.Is(err, errNotHTTP) && !(isGuess && (isRefused(err) || isProxyRefusal(err))) {
 		return res, err
 	}
 	res, second := s.roundTripAt(ctx, s.host.Fallback, e)

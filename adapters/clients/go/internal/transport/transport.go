@@ -47,6 +47,9 @@ type Transport struct {
 	hasNoCluster bool // none is configured
 	zone         zone
 
+	proxy             *settings.Proxy // or nil
+	ignoresHTTPSProxy bool
+
 	life          context.Context // ends when Close begins
 	endLife       context.CancelFunc
 	background    context.Context // ends when Close returns
@@ -56,7 +59,8 @@ type Transport struct {
 	turns         turns
 	renewalTurns  turns
 
-	preferred  atomic.Pointer[server] // the configured one that answered last, or the next if that has failed since
+	quickest   quickest
+	preferred  atomic.Pointer[server] // the configured one that is quickest or answered last, or the next if that has failed since
 	index      atomic.Uint64          // the Lock-Index of the last answer
 	rawIndex   atomic.Uint64          // the same for absolute paths, which may concern a group with another log
 	latency    atomic.Int64           // how long the last answered attempt took
@@ -117,6 +121,7 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 	t.turns, t.renewalTurns = newTurns(maxTurns), newTurns(maxTurns)
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
 	t.discovery, t.hasNoCluster = s.Discovery, s.IsDefault
+	t.proxy, t.ignoresHTTPSProxy = s.Proxy, s.IgnoresHTTPSProxy
 	t.memberList.Store(&memberList{Version: "0"})
 	t.zone.name, t.zone.doubtfulFile = s.Zone, s.DoubtfulZoneFile
 	for _, a := range s.Addresses {

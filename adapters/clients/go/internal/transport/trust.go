@@ -37,29 +37,37 @@ func newTrust(ca string) (*trust, error) {
 	return t, t.readCA()
 }
 
-// dial opens a connection to a target that has passed the check for its address.
+// dial opens a connection to a server that has passed the check for its address.
 // The authority is that of the API key, or "".
-func (t *trust) dial(ctx context.Context, target string, a settings.Address, authority string) (net.Conn, error) {
+func (t *trust) dial(ctx context.Context, s *server, port, authority string) (net.Conn, error) {
 	handshake := func(byAuthority bool) (net.Conn, error) {
-		dialer := &tls.Dialer{NetDialer: plainDialer, Config: authorityConfig(authority)}
+		config := authorityConfig(authority)
 		if !byAuthority {
-			dialer.Config = t.hostConfig(a.Host)
+			config = t.hostConfig(s.host.Host)
 		}
-		conn, err := dialer.DialContext(ctx, "tcp", target)
-		if err == nil {
-			t.authorityWorked.Store(byAuthority)
+		ctx, cancel := context.WithTimeout(ctx, plainDialer.Timeout)
+		defer cancel()
+		plain, err := s.connect(ctx, port)
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+		conn := tls.Client(plain, config)
+		if err := conn.HandshakeContext(ctx); err != nil {
+			plain.Close()
+			return nil, err
+		}
+		t.authorityWorked.Store(byAuthority)
+		return conn, nil
 	}
 	switch {
-	case t.ca == "" && a.IsUnlisted:
+	case t.ca == "" && s.host.IsUnlisted:
 		return handshake(true)
 	case t.ca != "" || authority == "":
 		return handshake(false)
 	}
 	first := t.authorityWorked.Load()
 	conn, err := handshake(first)
-	if err == nil || isUnreachable(err) || !first && !isUntrusted(err) {
+	if err == nil || isUnreachable(err) || isProxyRefusal(err) || !first && !isUntrusted(err) {
 		return conn, err
 	}
 	conn, second := handshake(!first)
