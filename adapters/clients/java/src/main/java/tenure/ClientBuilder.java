@@ -67,6 +67,15 @@ public final class ClientBuilder {
         return set("discovery", isOn);
     }
 
+    /**
+     * Sets a forward proxy for connections with TLS: a URL such as {@code http://USER:PASSWORD@HOST:PORT}, "env" for
+     * {@code HTTPS_PROXY} and {@code NO_PROXY}, or "none". Default: {@code TENURE_PROXY}, else none. The JVM's
+     * properties for proxies do not apply.
+     */
+    public ClientBuilder proxy(String proxy) {
+        return set("proxy", proxy);
+    }
+
     /** Keeps the client from reading the variables and both files. */
     public ClientBuilder ignoreEnvironment() {
         environment = Optional.empty();

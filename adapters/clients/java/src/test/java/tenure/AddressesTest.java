@@ -13,6 +13,7 @@ import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.UUID;
+import javax.net.ServerSocketFactory;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Test;
@@ -69,6 +70,44 @@ class AddressesTest extends ServerFixture {
         Client client = closeLater(proxy.clientBuilder().ca("").apiKey(key).build());
         assertThrows(UnavailableException.class, () -> client.lock(name));
         assertEquals("", proxy.relay.requests());
+    }
+
+    @Test
+    void aForwardProxyGetsItsPasswordAndChangesNoTrust(@TempDir Path folder) throws Exception {
+        TlsProxy ingress = tlsProxy(selfSigned(folder, "dns:locks.invalid,ip:127.0.0.1"));
+        Relay gate = closeLater(new Relay(ServerSocketFactory.getDefault(), ingress.relay.port(), "200 OK"));
+        ClientBuilder behind = ingress.clientBuilder().proxy("http://ann:secret@localhost:" + gate.port());
+        Client misled = closeLater(behind.urls("https://other.invalid").build());
+        String message = assertThrows(UnavailableException.class, () -> misled.lock(name)).getMessage();
+        assertTrue(message.contains("trusted certificate") && ingress.relay.requests().isEmpty(), message);
+
+        Client client = closeLater(behind.urls("https://locks.invalid").build());
+        HeldLock lock = client.lock(name);
+        for (int request = 0; request < 20; request++) {
+            assertTrue(client.verify(name, lock.fence()));
+        }
+        assertTrue(gate.connections() < 20, "tunnels are used again");
+        assertTrue(gate.requests().contains("CONNECT locks.invalid:443 HTTP/1.1\n"));
+        assertTrue(gate.requests().contains("Proxy-Authorization: Basic YW5uOnNlY3JldA==\n"));
+        String inner = ingress.relay.requests();
+        assertTrue(inner.contains("Host: locks.invalid\r\n") && !inner.contains("Proxy-Authorization"), inner);
+
+        gate.dropAnswers();
+        Task<Boolean> stuck = new Task<>(() -> client.verify("stuck", 1));
+        until(() -> ingress.relay.requests().contains("stuck"));
+        stuck.thread.interrupt();
+        assertTrue(stuck.failure() instanceof InterruptedException);
+        client.close();
+        until(() -> !gate.hasConnections());
+    }
+
+    @Test
+    void aWrongPasswordForAForwardProxyIsTriedOnce() throws Exception {
+        Relay gate = closeLater(new Relay(ServerSocketFactory.getDefault(), port(), "407 secret is wrong"));
+        Client client = closeLater(builder().urls("locks.invalid").proxy("a:secret@127.0.0.1:" + gate.port()).build());
+        String message = assertThrows(UnavailableException.class, () -> client.verify(name, 1)).getMessage();
+        assertTrue(message.contains("TENURE_PROXY") && !message.contains("secret"), message);
+        assertEquals(1, gate.requests().lines().filter(line -> line.startsWith("CONNECT")).count());
     }
 
     private static KeyStore selfSigned(Path folder, String names) throws Exception {

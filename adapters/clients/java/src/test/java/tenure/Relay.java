@@ -2,8 +2,10 @@ package tenure;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
@@ -23,10 +25,20 @@ final class Relay implements AutoCloseable {
     private volatile boolean dropsAnswers;
 
     Relay(ServerSocketFactory factory, int target) throws IOException {
+        this(factory, target, "");
+    }
+
+    /** With an answer to CONNECT, it is a forward proxy whose tunnels all lead to the target. */
+    Relay(ServerSocketFactory factory, int target, String connectAnswer) throws IOException {
         listener = factory.createServerSocket(0, 200, InetAddress.getLoopbackAddress());
         threads.submit(() -> {
             while (true) {
                 Socket client = listener.accept();
+                if (!connectAnswer.isEmpty()) {
+                    new BufferedReader(new InputStreamReader(client.getInputStream(), UTF_8)).lines()
+                        .takeWhile(line -> !line.isEmpty()).forEach(line -> requests.append(line + "\n"));
+                    client.getOutputStream().write(("HTTP/1.0 " + connectAnswer + "\r\n\r\n").getBytes(UTF_8));
+                }
                 Socket server = new Socket(InetAddress.getLoopbackAddress(), target);
                 sockets.addAll(List.of(client, server));
                 threads.submit(() -> copy(client, server, true));

@@ -166,6 +166,9 @@ final class Attempt {
     }
 
     private static Outcome.Kind classify(Throwable failure) {
+        if (Failures.needsProxyCredentials(failure)) {
+            return Outcome.Kind.REFUSED_BY_PROXY;
+        }
         if (Failures.isUntrusted(failure)) {
             return Outcome.Kind.UNTRUSTED;
         }

@@ -139,7 +139,8 @@ final class Call {
             directory.onFailure(server); // or calls that are all interrupted would never try another host
             throw interrupt;
         }
-        String failure = lookup.isDone() ? "the host name is unknown" : "the name server does not answer";
+        String name = server.host().proxy().isPresent() ? "the proxy's host name" : "the host name";
+        String failure = lookup.isDone() ? name + " is unknown" : "the name server does not answer";
         return server.host().isResolved() ? Outcome.REPEAT : Outcome.failure(Outcome.Kind.OTHER_FAILURE, failure);
     }
 

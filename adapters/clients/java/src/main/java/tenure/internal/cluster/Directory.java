@@ -25,12 +25,11 @@ final class Directory {
     private final List<Host> hosts;
     private final LearnedGroup owner;
     private final LearnedGroup members;
+    private final Preference preference;
     private final AtomicLong membersCurrentUntil = new AtomicLong();
     /** No cluster is configured, and no server has answered. */
     private final AtomicBoolean needsDevServer;
     private volatile String membersVersion = "0";
-    /** The configured server that answered last, or the next if that has failed since. */
-    private volatile Server preferred;
     private volatile long lastServed;
     private volatile boolean isDev;
 
@@ -40,7 +39,7 @@ final class Directory {
         owner = new LearnedGroup(context, true);
         members = new LearnedGroup(context, false);
         needsDevServer = new AtomicBoolean(context.settings().hasDefaultAddresses());
-        preferred = hosts.get(0).servers().get(0);
+        preference = new Preference(hosts.get(0).servers().get(0));
     }
 
     List<Host> hosts() {
@@ -49,7 +48,7 @@ final class Directory {
 
     /** The servers of all configured hosts, the preferred one first. */
     List<Server> configured() {
-        Server first = preferred;
+        Server first = preference.server();
         List<Server> all = new ArrayList<>();
         int start = 0;
         for (Host host : hosts) {
@@ -72,6 +71,10 @@ final class Directory {
         return hosts.size() > 1 || hosts.get(0).servers().size() > 1 || !owner.isEmpty() || !members.isEmpty();
     }
 
+    boolean mayNeedProxy() {
+        return context.settings().ignoresHttpsProxy();
+    }
+
     /** When a server last told the outcome of a request, or 0. */
     long lastServed() {
         return lastServed;
@@ -91,8 +94,8 @@ final class Directory {
         lastServed = Time.now();
         owner.onServed(server);
         members.onServed(server);
-        if (!server.isLearned()) {
-            preferred = server;
+        if (!server.isLearned() && preference.onServed(server, lastServed)) {
+            context.threads().start(() -> new Measurement(context).run(this, preference));
         }
     }
 
@@ -103,7 +106,7 @@ final class Directory {
         members.onFailure(server);
         List<Server> all = configured();
         if (all.get(0) == server) {
-            preferred = all.get(1 % all.size());
+            preference.failOverTo(all.get(1 % all.size()));
         }
     }
 

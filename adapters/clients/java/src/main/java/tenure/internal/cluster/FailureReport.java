@@ -55,13 +55,18 @@ final class FailureReport {
     UnavailableException unavailable() {
         StringJoiner message = new StringJoiner("; ");
         if (kinds().equals(Set.of(Outcome.Kind.UNREACHABLE))) {
-            message.add("no server listens (set endpoints or TENURE_ENDPOINTS, or run `tenure serve --dev`)");
+            message.add(directory.hosts().stream().anyMatch(host -> host.proxy().isPresent())
+                ? "no server is reachable (check the option proxy or TENURE_PROXY)"
+                : "no server listens (set endpoints or TENURE_ENDPOINTS, or run `tenure serve --dev`)");
         } else if (kinds().equals(Set.of(Outcome.Kind.UNTRUSTED))) {
             message.add("no server has a trusted certificate (check the API key, and the option ca or TENURE_CA)");
         } else {
             message.add("no server has served the request in time");
         }
         failures.forEach((server, failure) -> message.add(server + ": " + failure.description()));
+        if (directory.mayNeedProxy() && failures.values().stream().allMatch(failure -> failure.answer() == null)) {
+            message.add("HTTPS_PROXY is set but ignored: to use it, set TENURE_PROXY=env");
+        }
         return new UnavailableException(message.toString());
     }
 

@@ -7,10 +7,12 @@ import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import tenure.internal.base.Time;
 import tenure.internal.settings.Address;
+import tenure.internal.settings.ForwardProxy;
 import tenure.internal.settings.Text;
 
 /** An address, with a server for each IP address of its name. It keeps these until a lookup finds others. */
@@ -18,6 +20,9 @@ final class Host {
     private static final long LOOKUP_INTERVAL = SECOND;
 
     private final Address address;
+    private final Optional<ForwardProxy> proxy;
+    /** The address to look up: its own, or that of its proxy. */
+    private final Address dialed;
     private final String group;
     private final Context context;
     private final boolean isLiteral;
@@ -32,12 +37,18 @@ final class Host {
         this.address = address;
         this.group = group;
         this.context = context;
-        isLiteral = address.literal().isPresent();
-        servers = List.of(new Server(this, address.literal().orElse(null), context.network()));
+        proxy = context.settings().proxyFor(address);
+        dialed = proxy.map(ForwardProxy::address).orElse(address);
+        isLiteral = dialed.literal().isPresent();
+        servers = List.of(new Server(this, dialed.literal().orElse(null), context.network()));
     }
 
     Address address() {
         return address;
+    }
+
+    Optional<ForwardProxy> proxy() {
+        return proxy;
     }
 
     String group() {
@@ -74,7 +85,7 @@ final class Host {
     private String spelling(int number) {
         StringBuilder name = new StringBuilder();
         int bits = number % 64;
-        for (char letter : address.host().toCharArray()) {
+        for (char letter : dialed.host().toCharArray()) {
             name.append(bits % 2 == 1 ? Character.toUpperCase(letter) : letter);
             bits /= Character.isLetter(letter) ? 2 : 1;
         }

@@ -20,7 +20,8 @@ import tenure.internal.settings.Address;
  * a server gets requests, and the API key, only after it has named the same group.
  */
 final class LearnedGroup {
-    private static final long CHECK_TIMEOUT = 5 * SECOND;
+    static final long CHECK_TIMEOUT = 5 * SECOND;
+
     private static final long CALM_INTERVAL = 60 * SECOND;
     private static final long URGENT_INTERVAL = SECOND;
 

@@ -19,7 +19,8 @@ final class Server {
     Server(Host host, InetAddress ip, Network network) {
         this.host = host;
         this.ip = ip;
-        endpoint = ip == null ? null : network.endpoint(host.address(), ip);
+        endpoint = ip == null ? null : host.proxy().map(proxy -> network.endpoint(host.address(), proxy, ip))
+            .orElseGet(() -> network.endpoint(host.address(), ip));
     }
 
     Host host() {
@@ -70,6 +71,7 @@ final class Server {
 
     @Override
     public String toString() {
-        return Text.withoutSecrets(isResolved() ? endpoint.toString() : host.address().toString());
+        String proxy = host.proxy().map(it -> " through the proxy " + it.address()).orElse("");
+        return Text.withoutSecrets((isResolved() ? endpoint : host.address()) + proxy);
     }
 }

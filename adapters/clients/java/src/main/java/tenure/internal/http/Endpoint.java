@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
@@ -17,8 +18,9 @@ import tenure.internal.base.Threads;
 import tenure.internal.base.Time;
 import tenure.internal.settings.Address;
 import tenure.internal.settings.ApiKey;
+import tenure.internal.settings.ForwardProxy;
 
-/** One IP address of a host. It finds the HTTP port, and the check that the peer passes. */
+/** One IP address of a host, or of its proxy. It finds the HTTP port, and the check that the peer passes. */
 public final class Endpoint {
     private static final long PROBE_INTERVAL = 5 * SECOND;
     private static final int PROBE_TIMEOUT_MILLIS = 900;
@@ -28,6 +30,7 @@ public final class Endpoint {
     private static final long MAX_CROWD_SILENCE = 3 * SECOND;
 
     private final Address address;
+    private final Optional<ForwardProxy> proxy;
     private final InetAddress ip;
     private final Trust trust;
     private final Threads threads;
@@ -43,12 +46,13 @@ public final class Endpoint {
     private volatile long crowdServedUntil;
     private volatile boolean isClosed;
 
-    Endpoint(Address address, InetAddress ip, Trust trust, Threads threads) {
+    Endpoint(Address address, Optional<ForwardProxy> proxy, InetAddress ip, Trust trust, Threads threads) {
         this.address = address;
+        this.proxy = proxy;
         this.ip = ip;
         this.trust = trust;
         this.threads = threads;
-        needsNameInUrl = Route.needsNameInUrl(address);
+        needsNameInUrl = proxy.isEmpty() && Route.needsNameInUrl(address);
     }
 
     /** Gives later requests new connections: the idle ones may be broken too, and a balancer chooses only once. */
@@ -78,7 +82,8 @@ public final class Endpoint {
     @Override
     public String toString() {
         String url = address.scheme() + "://" + address.host() + ":" + (httpPort == 0 ? address.port() : httpPort);
-        return url + address.prefix() + (address.literal().isPresent() ? "" : " at " + ip.getHostAddress());
+        boolean showsIp = address.literal().isEmpty() && proxy.isEmpty();
+        return url + address.prefix() + (showsIp ? " at " + ip.getHostAddress() : "");
     }
 
     /**
@@ -115,7 +120,7 @@ public final class Endpoint {
         List<IOException> failures = new ArrayList<>();
         for (PeerCheck check : checks) {
             try {
-                return sendBy(new Route(address, ip, port, check, key.authority(), isOverflow), exchange);
+                return sendBy(new Route(address, proxy, ip, port, check, key.authority(), isOverflow), exchange);
             } catch (IOException failure) {
                 // A proxy may also hang up when it is asked for the cluster's name.
                 boolean mayBeRejected = known == null && exchange.writtenAt() == FOREVER;
@@ -136,7 +141,7 @@ public final class Endpoint {
             if (route.isOverflow() && !pool.tryReserveIdle()) {
                 exchange.awaitTurn(connecting);
             }
-            Response response = pool.send(exchange.message(), exchange.content());
+            Response response = pool.send(exchange);
             working = route;
             if (httpPort == 0 && response.index().isPresent()) {
                 httpPort = route.port();

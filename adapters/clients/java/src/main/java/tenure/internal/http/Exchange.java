@@ -104,7 +104,8 @@ public final class Exchange {
         return BodyPublishers.fromPublisher(unlessCancelled, message.body().length);
     }
 
-    private synchronized boolean beginWrite() {
+    /** Returns whether the body may leave the client. */
+    synchronized boolean beginWrite() {
         if (!isCancelled) {
             writtenAt = Time.now();
             written.complete(null);

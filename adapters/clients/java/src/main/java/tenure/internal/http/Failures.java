@@ -18,6 +18,10 @@ public final class Failures {
         return !isUntrusted(failure) && causes(failure).anyMatch(ConnectException.class::isInstance);
     }
 
+    public static boolean needsProxyCredentials(Throwable failure) {
+        return causes(failure).anyMatch(it -> it instanceof ProxyRefusal refusal && refusal.needsCredentials());
+    }
+
     public static String describe(Throwable failure) {
         Optional<String> message = causes(failure).map(Throwable::getMessage).filter(Objects::nonNull).findFirst();
         return message.orElse(isUnreachable(failure) ? "cannot connect" : failure.toString());

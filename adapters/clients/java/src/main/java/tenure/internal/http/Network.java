@@ -1,12 +1,14 @@
 package tenure.internal.http;
 
 import java.net.InetAddress;
+import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Future;
 import tenure.internal.base.Threads;
 import tenure.internal.settings.Address;
+import tenure.internal.settings.ForwardProxy;
 
 /** What the endpoints of a client share. */
 public final class Network {
@@ -21,7 +23,11 @@ public final class Network {
     }
 
     public Endpoint endpoint(Address address, InetAddress ip) {
-        return new Endpoint(address, ip, trust, threads);
+        return new Endpoint(address, Optional.empty(), ip, trust, threads);
+    }
+
+    public Endpoint endpoint(Address address, ForwardProxy proxy, InetAddress proxyIp) {
+        return new Endpoint(address, Optional.of(proxy), proxyIp, trust, threads);
     }
 
     public Exchange start(Endpoint endpoint, Message message) {

@@ -1,7 +1,6 @@
 package tenure.internal.http;
 
 import java.io.IOException;
-import java.io.InputStream;
 import java.net.Inet6Address;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -11,13 +10,17 @@ import java.net.Socket;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import javax.net.ssl.SNIHostName;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.SSLParameters;
 import javax.net.ssl.SSLSocket;
 import tenure.internal.settings.Address;
+import tenure.internal.settings.ForwardProxy;
 
 /**
  * One way to connect to an IP address of a host.
@@ -27,10 +30,13 @@ import tenure.internal.settings.Address;
  * the name: without TLS by the absolute form of RFC 9112, and with TLS by the JVM's own lookup, unless the JVM lets
  * programs set that header.
  *
+ * @param ip that of the forward proxy, if there is one
  * @param authority that of the API key for which connections are checked
  * @param isOverflow it is for the waiting claims that exceed the usual number
  */
-record Route(Address address, InetAddress ip, int port, PeerCheck check, String authority, boolean isOverflow) {
+record Route(
+        Address address, Optional<ForwardProxy> proxy, InetAddress ip, int port,
+        PeerCheck check, String authority, boolean isOverflow) {
     private static final boolean MAY_SET_HOST = maySetHost();
 
     static boolean needsNameInUrl(Address address) {
@@ -40,8 +46,11 @@ record Route(Address address, InetAddress ip, int port, PeerCheck check, String 
     /** A request without a URL. */
     HttpRequest.Builder newRequest() {
         HttpRequest.Builder request = HttpRequest.newBuilder();
-        boolean isUsualPort = port == (address.hasTls() ? 443 : 80);
-        return MAY_SET_HOST ? request.header("Host", address.host() + (isUsualPort ? "" : ":" + port)) : request;
+        return MAY_SET_HOST ? request.header("Host", hostHeader()) : request;
+    }
+
+    String hostHeader() {
+        return address.host() + (port == (address.hasTls() ? 443 : 80) ? "" : ":" + port);
     }
 
     String baseUrl() {
@@ -49,7 +58,7 @@ record Route(Address address, InetAddress ip, int port, PeerCheck check, String 
         return address.scheme() + "://" + (hasNameInUrl() ? address.host() : literal) + ":" + port + address.prefix();
     }
 
-    ProxySelector proxy() {
+    ProxySelector proxySelector() {
         return !address.hasTls() && hasNameInUrl()
             ? ProxySelector.of(new InetSocketAddress(ip, port))
             : HttpClient.Builder.NO_PROXY;
@@ -71,18 +80,40 @@ record Route(Address address, InetAddress ip, int port, PeerCheck check, String 
     /** Whether the peer speaks first, as a server's native port does. HttpClient would only time out there. */
     boolean isNativePort(Trust trust, int timeoutMillis) {
         try (Socket socket = new Socket(Proxy.NO_PROXY)) {
-            socket.connect(new InetSocketAddress(ip, port), timeoutMillis);
             socket.setSoTimeout(timeoutMillis);
-            InputStream input = socket.getInputStream();
-            if (address.hasTls()) {
-                var tls = (SSLSocket) tlsContext(trust).getSocketFactory().createSocket(socket, tlsName(), port, true);
-                tls.setSSLParameters(tlsParameters());
-                input = tls.getInputStream();
-            }
-            int first = input.read();
+            int first = connect(socket, tlsContext(trust)).getInputStream().read();
             return first >= 0 && first != 'H';
         } catch (IOException silent) {
             return false;
+        }
+    }
+
+    /** Connects a new socket, within its timeout for each step. Returns the socket for requests. */
+    Socket connect(Socket socket, SSLContext context) throws IOException {
+        int firstPort = proxy.map(it -> it.address().port()).orElse(port);
+        socket.connect(new InetSocketAddress(ip, firstPort), socket.getSoTimeout());
+        socket.setTcpNoDelay(true);
+        if (!address.hasTls()) {
+            return socket;
+        }
+        if (proxy.isPresent()) {
+            requestTunnel(socket);
+        }
+        var tls = (SSLSocket) context.getSocketFactory().createSocket(socket, tlsName(), port, true);
+        tls.setSSLParameters(tlsParameters());
+        tls.startHandshake();
+        return tls;
+    }
+
+    /** The reader's buffer takes no byte of the tunnel, since in TLS the client speaks first. */
+    private void requestTunnel(Socket socket) throws IOException {
+        String target = address.host() + ":" + port;
+        Map<String, String> headers = new HashMap<>(Map.of("Host", target));
+        proxy.flatMap(ForwardProxy::authorization).ifPresent(it -> headers.put("Proxy-Authorization", it));
+        Http1.write(socket.getOutputStream(), "CONNECT " + target, headers, new byte[0]);
+        int status = new Http1(socket.getInputStream()).readHead().status();
+        if (status / 100 != 2) {
+            throw new ProxyRefusal(status);
         }
     }
 

@@ -35,7 +35,8 @@ public record Address(String scheme, String host, int port, int fallbackPort, St
         List<Address> addresses = lists.stream()
             .flatMap(list -> Stream.of(Text.unquoted(list).split("(?U)[\\s,]+")))
             .filter(text -> !text.isEmpty())
-            .map(text -> parse(text, isNative))
+            .map(text -> tryParse(text, isNative).orElseThrow(() -> new IllegalArgumentException(
+                "\"" + text + "\" is not the address of a server, such as https://10.0.0.1:7600")))
             .toList();
         if (addresses.isEmpty() && !lists.isEmpty()) {
             throw new IllegalArgumentException("the list of addresses names no server");
@@ -43,12 +44,12 @@ public record Address(String scheme, String host, int port, int fallbackPort, St
         return addresses;
     }
 
-    private static Address parse(String text, boolean isNative) {
-        Matcher parts = FORM.matcher(text);
-        if (!parts.matches() || !hasValidParts(parts)) {
-            throw new IllegalArgumentException(
-                "\"" + text + "\" is not the address of a server, such as https://10.0.0.1:7600");
-        }
+    static Optional<Address> tryParse(String text, boolean isNative) {
+        return Optional.of(FORM.matcher(text)).filter(it -> it.matches() && hasValidParts(it))
+            .map(parts -> of(parts, isNative));
+    }
+
+    private static Address of(Matcher parts, boolean isNative) {
         String scheme = Objects.toString(parts.group("scheme"), "").toLowerCase(Locale.ROOT);
         String host = parts.group("host").toLowerCase(Locale.ROOT);
         String prefix = Objects.toString(parts.group("prefix"), "").replaceAll("/+$", "");
@@ -57,7 +58,7 @@ public record Address(String scheme, String host, int port, int fallbackPort, St
             return new Address(scheme, host, usual, 0, prefix, false);
         }
         int port = Integer.parseInt(parts.group("port"));
-        return isNative && scheme.isEmpty()
+        return isNative && scheme.isEmpty() && port != 443 // that is a proxy's, and a firewall may drop 442
             ? new Address(scheme, host, port - 1, port, prefix, false)
             : new Address(scheme, host, port, port - 1, prefix, false);
     }
@@ -108,9 +109,11 @@ public record Address(String scheme, String host, int port, int fallbackPort, St
 
     /** Whether both name the same server, by its host and either port. */
     boolean overlaps(Address other) {
-        return host.equals(other.host)
-            && (port == other.port || port == other.fallbackPort || fallbackPort == other.port
-                || fallbackPort != 0 && fallbackPort == other.fallbackPort);
+        return host.equals(other.host) && (hasPort(other.port) || hasPort(other.fallbackPort));
+    }
+
+    boolean hasPort(int number) {
+        return number != 0 && (number == port || number == fallbackPort);
     }
 
     @Override

@@ -22,6 +22,9 @@ public final class Settings {
     private Source zoneSource;
     private final List<Source> files = new ArrayList<>();
     private Optional<Boolean> discovery = Optional.empty();
+    private Optional<Source> proxySource = Optional.empty();
+    private Optional<ForwardProxy> proxy;
+    private boolean hasHttpsProxy;
 
     /** The default file for all users, and the name of the operating system. */
     record Machine(Path file, String system) { }
@@ -41,6 +44,8 @@ public final class Settings {
             settings.addZone(given);
             environment.ifPresent(variables -> settings.addEnvironmentAndFiles(variables, machine));
             settings.completeAddresses();
+            settings.proxy = settings.proxySource.flatMap(it -> it.proxy(environment.orElseGet(System::getenv)));
+            settings.hasHttpsProxy = environment.flatMap(ForwardProxy::httpsProxy).isPresent();
             return settings;
         } catch (IllegalArgumentException cause) {
             throw new IllegalArgumentException(Text.withoutSecrets(cause.getMessage()));
@@ -78,6 +83,14 @@ public final class Settings {
 
     public boolean hasDiscovery() {
         return discovery.orElse(true);
+    }
+
+    public Optional<ForwardProxy> proxyFor(Address address) {
+        return proxy.filter(it -> it.serves(address));
+    }
+
+    public boolean ignoresHttpsProxy() {
+        return hasHttpsProxy && proxySource.isEmpty();
     }
 
     public List<String> warnings() {
@@ -158,6 +171,7 @@ public final class Settings {
         }
         ca = ca.or(() -> source.text("ca"));
         discovery = discovery.or(source::discovery);
+        proxySource = proxySource.or(() -> source.text("proxy").map(it -> source));
     }
 
     private void addZone(Source source) {

@@ -14,7 +14,7 @@ import java.util.stream.Stream;
 
 /** The program's options, the environment or a file. An empty setting is absent. */
 final class Source {
-    private static final List<String> FILE_KEYS = List.of("endpoints", "urls", "api_key", "zone", "discovery");
+    private static final List<String> FILE_KEYS = List.of("endpoints", "urls", "api_key", "zone", "discovery", "proxy");
 
     private final Map<String, ?> values;
     private final UnaryOperator<String> describeKey;
@@ -53,7 +53,7 @@ final class Source {
         values.keySet().retainAll(FILE_KEYS);
         Source source = new Source(values, key -> file + ": " + key, file);
         List.of("urls", "endpoints").forEach(source::addresses);
-        List.of("api_key", "zone").forEach(source::text);
+        List.of("api_key", "zone", "proxy").forEach(source::text);
         source.discovery();
         if (values.containsKey("zone") && source.text("zone").isEmpty()) {
             warn.accept(file + ": the empty zone is ignored: name a zone, or remove the line");
@@ -80,6 +80,10 @@ final class Source {
 
     Supplier<ApiKey> openApiKey() {
         return explain(describeKey.apply("api_key"), () -> ApiKey.open(apiKey().orElseThrow()));
+    }
+
+    Optional<ForwardProxy> proxy(Map<String, String> environment) {
+        return explain(describeKey.apply("proxy"), () -> ForwardProxy.parse(text("proxy").orElseThrow(), environment));
     }
 
     Optional<Boolean> discovery() {
