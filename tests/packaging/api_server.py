@@ -178,6 +178,7 @@ def test_all_options_are_accepted_and_the_pod_of_a_backup_is_admitted() -> None:
         "networkPolicy.clients[0].namespaceSelector.matchLabels.team=ci",
         "imagePullSecrets={registry},nodeSelector.disk=ssd,tolerations[0].operator=Exists",
         "service.type=LoadBalancer,commonLabels.team=ci,podAnnotations.inject=no,openshift=true",
+        "ingress.host=locks.example,ingress.className=nginx,ingress.tlsSecret=public,tlsSecret=own",
     )
     perth.start_pods()
     perth.kubectl("create", "job", "first", "--from=cronjob/tenure-backup")
@@ -185,7 +186,7 @@ def test_all_options_are_accepted_and_the_pod_of_a_backup_is_admitted() -> None:
         "the job has a pod",
         lambda: perth.objects("pods", "-l", "app.kubernetes.io/name=tenure-backup"),
     )
-    assert len(perth.objects("servicemonitors,prometheusrules,networkpolicies")) == 3
+    assert len(perth.objects("servicemonitors,prometheusrules,networkpolicies,ingresses")) == 4
 
 
 def test_the_policy_outlasts_its_release_and_serves_the_next_one() -> None:

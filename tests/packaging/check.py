@@ -12,6 +12,7 @@ import shlex
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import sys
 import traceback
@@ -336,7 +337,7 @@ def test_chart_is_the_source_of_the_manifests() -> None:
     assert chart["version"] == chart["appVersion"] == run(os.environ["TENURE"], "--version").split()[1]
 
 
-ALL_OBJECTS = "backup.claim=backups,maintenance=true,monitoring.serviceMonitor=true,networkPolicy.enabled=true,rollout.admissionPolicy=true"
+ALL_OBJECTS = "backup.claim=backups,ingress.host=locks.example,maintenance=true,monitoring.serviceMonitor=true,networkPolicy.enabled=true,rollout.admissionPolicy=true"
 
 
 def with_values(values: dict, switches: str = ALL_OBJECTS) -> dict[str, dict]:
@@ -404,6 +405,24 @@ def test_chart_exposes_only_the_service_for_clients() -> None:
     assert fields.items() <= objects["Service/tenure"]["spec"].items()
     assert objects["Service/tenure"]["metadata"]["annotations"] == {"internal": "true"}
     assert objects["Service/members"] == with_values({})["Service/members"]
+
+
+def test_chart_has_an_ingress_that_reaches_the_http_port_with_tls() -> None:
+    [[upgrade]] = manual_steps("Connect from outside")
+    before, after = rendered(install_line()), rendered(install_line(), upgrade)
+    [ingress] = [each for each in after if each not in before]  # so no pod is replaced
+    kubernetes_validate.validate(ingress, kubernetes_validate.latest_version(), strict=True)
+    [rule] = ingress["spec"]["rules"]
+    assert ingress["spec"]["tls"] == [{"hosts": [rule["host"]], "secretName": "locks-tls"}]
+    backend = rule["http"]["paths"][0]["backend"]["service"]
+    [service] = [each for each in after if (each["kind"], each["metadata"]["name"]) == ("Service", backend["name"])]
+    assert backend["port"] | {"port": 7600} in service["spec"]["ports"]
+    assert ingress["metadata"]["annotations"]["nginx.ingress.kubernetes.io/backend-protocol"] == "HTTPS"
+
+    own = {"haproxy.org/timeout-server": "60s", "cert-manager.io/issuer": "company"}
+    changed = with_values({"ingress": {"className": "haproxy", "annotations": own}})["Ingress/tenure"]
+    assert changed["metadata"]["annotations"] == ingress["metadata"]["annotations"] | own
+    assert {"ingressClassName": "haproxy", "tls": [{"hosts": ["locks.example"]}]}.items() <= changed["spec"].items()
 
 
 def test_chart_that_is_not_enabled_has_no_objects() -> None:
@@ -486,6 +505,22 @@ def test_pods_form_a_cluster_that_users_reach_by_its_service():
     key = client.ask(in_manual(r"exec tenure-0 -- (tenure user add ci .*)$"))
     endpoints = in_manual(r"`(TENURE_ENDPOINTS=\S+)`")
     client.ask(f"{endpoints} TENURE_API_KEY={key} tenure acquire deploy/prod")
+
+
+def test_pod_shows_the_operators_certificate() -> None:
+    here = folder()
+    run(os.environ["TENURE"], "token-key", here / "token.key")
+    request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key -out tls.crt -subj /CN=locks"
+    run("openssl", *request.split(), "-addext", "subjectAltName=DNS:locks.example", cwd=here)
+    files = {"token-key": ["token.key"], "own": ["tls.crt", "tls.key"]}
+    secrets = {secret: {name: (here / name).read_text() for name in names} for secret, names in files.items()}
+    pods = Kubernetes(image(), network(), rendered(f"{install_line()} --set size=1,tlsSecret=own"), secrets)
+    pod = pods.start(PODS[0])
+    pods.publish()
+    pods.await_probe(PODS[0], "readinessProbe")
+    assert ssl.get_server_certificate((pod.address, 7600)) == secrets["own"]["tls.crt"]
+    pod.ask(f"tenure whoami {ROOT}")
+    pod.stop(signal.SIGKILL)
 
 
 def test_pods_of_another_namespace_get_a_zone_and_keep_it_through_a_rollout() -> None:
@@ -722,6 +757,8 @@ def needs(name):
     yield "dpkg", "dpkg and binutils", all(map(shutil.which, ("dpkg-deb", "readelf", "strip")))
     if name.startswith(("test_chart", "test_pod")):
         yield "helm", "Helm", bool(shutil.which("helm"))
+    if name.endswith("certificate"):
+        yield "openssl", "OpenSSL", bool(shutil.which("openssl"))
     if name.startswith(("test_container", "test_host", "test_pod")):
         what = "root, iproute2, procps, and a kernel that allows namespaces, bridges and overlays"
         yield "namespaces", what, bool(os.environ["NAMESPACES"])

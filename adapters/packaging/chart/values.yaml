@@ -53,6 +53,23 @@ service:
   annotations: {}
   loadBalancerSourceRanges: []
 
+# One HTTPS address for all clients outside Kubernetes.
+ingress:
+  # Such as locks.example. Empty for no Ingress.
+  host: ""
+  # Empty for the default class.
+  className: ""
+  # The secret with the host's certificate. Empty for the controller's default certificate.
+  tlsSecret: ""
+  # Each replaces the same one in templates/_defaults.tpl, which has those for ingress-nginx and for the controller of
+  # HAProxy Technologies. These two do not verify the servers by default. A controller that does needs the cluster's
+  # `ca.crt` and the server name tenure.internal: for Traefik, name such a ServersTransport in `service.annotations`.
+  annotations: {}
+
+# A secret with your own certificate for the servers: `tls.crt` and `tls.key`, and optionally `client-ca.crt` and
+# `crl.pem`. Running servers pick up its changes. See docs/operate/certificates.md.
+tlsSecret: ""
+
 # The secret with the file `token.key`. That of a further group also has `invitation`.
 tokenKeySecret: token-key
 clusterDomain: cluster.local
@@ -92,7 +109,7 @@ monitoring:
 networkPolicy:
   # Closes the peer port to all but the servers.
   enabled: false
-  # The entries of `from` for the other ports: clients, Prometheus and other groups. Empty allows all.
+  # The entries of `from` for the other ports: clients, the ingress controller, Prometheus and other groups. Empty allows all.
   clients: []
 
 # Pods that start only mount their volumes, and run no server. No pod is replaced by itself.

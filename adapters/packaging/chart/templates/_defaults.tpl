@@ -39,3 +39,16 @@ podAntiAffinity:
         matchLabels:
           {{- include "tenure.selector" . | nindent 10 }}
 {{- end }}
+
+{{- /* TLS to the servers, waits of a day, and each client on one server. Both controllers pass WebSockets by default. */}}
+{{- define "tenure.ingressAnnotations" -}}
+nginx.ingress.kubernetes.io/backend-protocol: HTTPS
+nginx.ingress.kubernetes.io/proxy-read-timeout: "86400"
+nginx.ingress.kubernetes.io/proxy-send-timeout: "86400"
+nginx.ingress.kubernetes.io/upstream-hash-by: $remote_addr
+haproxy.org/server-ssl: "true"
+haproxy.org/timeout-server: 86400s
+haproxy.org/load-balance: source
+# Otherwise a client that has hung up could still get its lock.
+haproxy.org/abortonclose: "true"
+{{- end }}

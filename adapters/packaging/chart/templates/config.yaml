@@ -19,6 +19,9 @@ data:
     {{- end }}
     data = "/var/lib/tenure/data"
     token_key = "/etc/tenure/key/token.key"
+    {{- if $.Values.tlsSecret }}
+    tls = "/etc/tenure/tls"
+    {{- end }}
     bind = {{ quote $.Values.bind }}
     names = {{ concat $names $.Values.names | toJson | replace "," ", " }}
     {{- if $hasList }}

@@ -91,6 +91,9 @@ spec:
             - { name: data, mountPath: /var/lib/tenure }
             - { name: config, mountPath: /etc/tenure/config, readOnly: true }
             - { name: key, mountPath: /etc/tenure/key, readOnly: true }
+            {{- if .Values.tlsSecret }}
+            - { name: tls, mountPath: /etc/tenure/tls, readOnly: true }
+            {{- end }}
       volumes:
         - name: config
           configMap:
@@ -99,6 +102,12 @@ spec:
           secret:
             secretName: {{ quote .Values.tokenKeySecret }}
             defaultMode: 288 # 0440, in a form that YAML 1.1 and 1.2 read alike
+        {{- with .Values.tlsSecret }}
+        - name: tls
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 288
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data
