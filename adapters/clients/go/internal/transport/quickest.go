@@ -43,6 +43,7 @@ func (t *Transport) noteConfiguredServed(s *server) {
 	q := &t.quickest
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	s.isUnproven.Store(false)
 	if !q.hasChosen {
 		t.preferred.Store(s)
 	}
@@ -61,6 +62,9 @@ func (t *Transport) leave(s *server) {
 	defer q.mu.Unlock()
 	if all := t.configured(); all[0] == s {
 		t.preferred.Store(all[1%len(all)])
+		if q.hasChosen {
+			q.due = t.Now() + earlyMeasurePause
+		}
 		q.hasChosen, q.winners = false, nil
 	}
 }
@@ -106,7 +110,7 @@ func (t *Transport) compare(servers []*server, timings []timing) {
 	var winners []*server
 	best := 0
 	for at, s := range servers {
-		if timings[at].beats(timings[0]) {
+		if timings[at].beats(timings[0]) && !s.isUnproven.Load() { // a quorum-only server passes checks too
 			winners = append(winners, s)
 			if slices.Contains(q.winners, s) && timings[at].roundTrip < timings[best].roundTrip {
 				best = at
@@ -115,6 +119,7 @@ func (t *Transport) compare(servers []*server, timings []timing) {
 	}
 	if q.winners = winners; best != 0 {
 		t.preferred.Store(servers[best])
+		servers[best].isUnproven.Store(true)
 		q.hasChosen, q.winners = true, nil
 	} else if winners != nil {
 		q.due = t.Now() + earlyMeasurePause

@@ -34,6 +34,18 @@ func TestOnlyTwoClearWinsInARowMoveAClient(t *testing.T) {
 	Equal(t, c.configured()[0], servers[1])
 }
 
+func TestAQuickServerThatServesNothingIsChosenOnce(t *testing.T) {
+	quorumOnly := NewMock(t, Refuse(503, "not-ready"))
+	c := clientOf(t, 0, NewMock(t, served), NewMock(t, served), quorumOnly)
+	servers := c.configured()
+	for range 4 {
+		c.compare(servers, atHome(80, 20, 10))
+		Expect(t, c.push(), nil)
+	}
+	Equal(t, len(quorumOnly.Requests), 1)
+	Equal(t, c.configured()[0], servers[1])
+}
+
 func TestOnlyAReadyServerHasATiming(t *testing.T) {
 	starting := newMember(t, httptest.NewServer, hinting("", "Home", Refuse(503, "not-ready")), served)
 	c := newClient(t, settings.Arguments{URLs: []string{memberOf(t, "Home").URL, starting.URL}, APIKey: "tnr_1"}, Options{})

@@ -25,6 +25,7 @@ type server struct {
 	httpPort    atomic.Int64 // the port at which Tenure has answered, or 0
 	silentSince atomic.Int64 // the first cancellation of a call since its last answer, or 0
 	isSuspect   atomic.Bool  // an attempt has failed since the idle connections were closed
+	isUnproven  atomic.Bool  // it was chosen as the quickest, and has served nothing since
 
 	mu        sync.Mutex
 	pool      *http.Transport

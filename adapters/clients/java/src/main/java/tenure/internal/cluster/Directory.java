@@ -106,7 +106,7 @@ final class Directory {
         members.onFailure(server);
         List<Server> all = configured();
         if (all.get(0) == server) {
-            preference.failOverTo(all.get(1 % all.size()));
+            preference.failOverTo(all.get(1 % all.size()), Time.now());
         }
     }
 

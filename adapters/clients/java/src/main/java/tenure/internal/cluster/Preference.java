@@ -5,7 +5,9 @@ import static tenure.internal.base.Time.MILLISECOND;
 import static tenure.internal.base.Time.SECOND;
 
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 
 /** Which configured server gets new requests: one that was clearly quicker twice in a row, else the last to answer. */
 final class Preference {
@@ -15,6 +17,8 @@ final class Preference {
     /** A quicker server saves this time and a fifth, so that clients stay spread over a site's servers. */
     private static final long MIN_GAIN = 2 * MILLISECOND;
 
+    /** Chosen servers that have served nothing since. A quorum-only server passes checks too. */
+    private final Set<Server> unproven = new HashSet<>();
     private volatile Server server;
     /** It was measured to be quickest. Answers to claims that still wait at another server must not undo that. */
     private boolean isChosen;
@@ -41,6 +45,7 @@ final class Preference {
     /** Returns whether to measure the servers. So an idle client measures nothing. */
     synchronized boolean onServed(Server served, long now) {
         server = isChosen ? server : served;
+        unproven.remove(served);
         boolean isDue = now >= nextMeasurement;
         if (isDue || nextMeasurement == FOREVER) {
             nextMeasurement = now + (isDue ? PAUSE : EARLY_PAUSE);
@@ -48,7 +53,8 @@ final class Preference {
         return isDue;
     }
 
-    synchronized void failOverTo(Server next) {
+    synchronized void failOverTo(Server next, long now) {
+        nextMeasurement = isChosen ? now + EARLY_PAUSE : nextMeasurement;
         server = next;
         isChosen = false;
         winners = List.of();
@@ -57,10 +63,11 @@ final class Preference {
     /** Takes a measurement, at whose beginning the first server was preferred. */
     synchronized void compare(List<Timing> timings, long now) {
         List<Server> earlier = winners;
-        winners = timings.stream().filter(it -> it.beats(timings.get(0)))
+        winners = timings.stream().filter(it -> it.beats(timings.get(0)) && !unproven.contains(it.server()))
             .sorted(Comparator.comparingLong(Timing::roundTrip)).map(Timing::server).toList();
         winners.stream().filter(earlier::contains).findFirst().ifPresent(quickest -> {
             server = quickest;
+            unproven.add(quickest);
             isChosen = true;
             winners = List.of();
         });

@@ -34,9 +34,19 @@ class PreferenceTest {
         preference.compare(win, 0);
         preference.onServed(servers.get(0), 0); // a claim still waits there
         assertEquals(2, servers.indexOf(preference.server()));
-        preference.failOverTo(servers.get(0));
+        preference.failOverTo(servers.get(0), 0);
         preference.onServed(servers.get(1), 0);
         assertEquals(1, servers.indexOf(preference.server()));
+    }
+
+    @Test
+    void aQuickServerThatServesNothingIsChosenOnce() {
+        for (int expected : List.of(2, 1)) {
+            preference.compare(win, 0);
+            preference.compare(win, 0);
+            assertEquals(expected, servers.indexOf(preference.server()));
+            preference.failOverTo(servers.get(0), 0);
+        }
     }
 
     @Test
