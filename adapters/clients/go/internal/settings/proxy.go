@@ -14,7 +14,9 @@ import (
 )
 
 // url.Parse would take the start of a password with a slash for a port, and quotes it in errors.
-var proxyForm = regexp.MustCompile(`(?i)^(http://)?(?:([^/?#]*)@)?(\[[\da-f:.]+\]|[\w.-]+)(?::(\d+))?/?$`)
+var proxyForm = regexp.MustCompile(`(?i)^(http://)?(?:([^/]*)@)?(\[[\da-f:.]+\]|[\w.-]+)(?::(\d+))?/?$`)
+
+var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
 
 // A Proxy is a forward proxy.
 type Proxy struct {
@@ -47,8 +49,11 @@ func parseProxy(text string) (*Proxy, error) {
 	}
 	p.Host, p.Port = strings.Trim(match[3], "[]"), cmp.Or(match[4], "80")
 	user, password, _ := strings.Cut(match[2], ":")
-	credentials, err := url.PathUnescape(user + ":" + password)
-	if port, _ := strconv.Atoi(p.Port); err != nil || port < 1 || port > 65535 {
+	credentials := percentEscape.ReplaceAllStringFunc(user+":"+password, func(escape string) string {
+		decoded, _ := url.PathUnescape(escape) // it is well-formed
+		return decoded
+	})
+	if port, _ := strconv.Atoi(p.Port); port < 1 || port > 65535 {
 		return nil, invalid
 	}
 	if match[2] != "" {

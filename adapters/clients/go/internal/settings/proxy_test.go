@@ -19,6 +19,7 @@ func TestFormsOfAProxy(t *testing.T) {
 	m := machineWithoutProxy(t)
 	for text, want := range map[string]string{
 		" 'HTTP://gate/' ":             "gate:80 ",
+		"a:#?%@gate:1":                 "gate:1 a:#?%",
 		"gate_1:3128":                  "gate_1:3128 ",
 		"ann@[::1]:8":                  "[::1]:8 ann:",
 		"http://a%5Cn:+@:%2F%ffé@gate": "gate:80 a\\n:+@:/\xffé",
@@ -27,7 +28,7 @@ func TestFormsOfAProxy(t *testing.T) {
 		credentials := Must(base64.StdEncoding.DecodeString(strings.TrimPrefix(p.Authorization, "Basic ")))
 		Equal(t, p.String()+" "+string(credentials), want)
 	}
-	for _, text := range strings.Fields("true gate:0 gate:70000 https://a:secret1@gate http://a:1/secret1@gate http://a:secret1%@gate http://a:secret1") {
+	for _, text := range strings.Fields("true gate:0 gate:70000 https://a:secret1@gate http://a:1/secret1@gate http://a:secret1") {
 		m.fails(Arguments{Proxy: text}, "TENURE_PROXY", "http://")
 		t.Setenv("HTTPS_PROXY", text)
 		m.fails(Arguments{Proxy: "env"}, "HTTPS_PROXY")

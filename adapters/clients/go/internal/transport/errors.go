@@ -66,7 +66,7 @@ func hasCode(err error, code string) bool {
 // the same way.
 func isPermanent(err error) bool {
 	foreign, _ := err.(foreignAnswer)
-	return isUntrusted(err) || isUnauthenticated(err) || errors.Is(err, errProxyCredentials) ||
+	return isUntrusted(err) || isUnauthenticated(err) || needsProxyCredentials(err) ||
 		foreign.status == 401 || foreign.status == 403 || foreign.status == 413
 }
 

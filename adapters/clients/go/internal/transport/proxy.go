@@ -17,11 +17,14 @@ const maxProxyAnswer = 64 << 10
 // Its text is left out, because an error page may repeat the credentials.
 type proxyRefusal int
 
-const errProxyCredentials = proxyRefusal(http.StatusProxyAuthRequired)
+// needsProxyCredentials includes 401, which Tinyproxy answers to a wrong password.
+func needsProxyCredentials(err error) bool {
+	return errors.Is(err, proxyRefusal(407)) || errors.Is(err, proxyRefusal(401))
+}
 
 func (r proxyRefusal) Error() string {
-	if r == errProxyCredentials {
-		return "the proxy requires valid credentials (status 407): set TENURE_PROXY to http://USER:PASSWORD@HOST:PORT"
+	if needsProxyCredentials(r) {
+		return fmt.Sprintf("the proxy requires valid credentials (status %d): set TENURE_PROXY to http://USER:PASSWORD@HOST:PORT", int(r))
 	}
 	return fmt.Sprintf("the proxy answered with status %d: check that it allows and reaches this address", int(r))
 }

@@ -13,13 +13,14 @@ final class ProxyRefusal extends ConnectException {
     }
 
     boolean needsCredentials() {
-        return status == 407;
+        return status == 407 || status == 401; // Tinyproxy's answer to a wrong password
     }
 
     @Override
     public String getMessage() {
         return needsCredentials()
-            ? "the proxy requires valid credentials (status 407): set TENURE_PROXY to http://USER:PASSWORD@HOST:PORT"
+            ? "the proxy requires valid credentials (status " + status
+                + "): set TENURE_PROXY to http://USER:PASSWORD@HOST:PORT"
             : "the proxy answered with status " + status + ": check that it allows and reaches this address";
     }
 }

@@ -17,9 +17,9 @@ import java.util.stream.Stream;
 
 /** A forward proxy, and the addresses that it serves. No message quotes the setting, which may have a password. */
 public final class ForwardProxy {
-    /** It needs a scheme or a port: a word such as "true" is no host. Each % begins an escape. */
-    private static final Pattern FORM = Pattern.compile("(?i)(?:http://|(?=.*:\\d+/?$))(?!.*%(?!\\p{XDigit}{2}))"
-        + "(?:(?<credentials>[^/?#]*)@)?(?<address>[^/@]+)/?");
+    /** It needs a scheme or a port: a word such as "true" is no host. */
+    private static final Pattern FORM = Pattern.compile("(?i)(?:http://|(?=.*:\\d+/?$))"
+        + "(?:(?<credentials>[^/]*)@)?(?<address>[^/@]+)/?");
     private static final Pattern EXCEPTION =
         Pattern.compile("(?<host>\\[.*]|[^:/]+|[^/]+)(?:/(?<bits>\\d{1,3}))?(?::(?<port>\\d{1,5}))?");
 
@@ -58,7 +58,8 @@ public final class ForwardProxy {
 
     /** The header Proxy-Authorization. ISO 8859-1 keeps each byte as it is. */
     public Optional<String> authorization() {
-        return credentials.map(it -> new String(it.replace("+", "%2B").getBytes(UTF_8), ISO_8859_1))
+        return credentials.map(it -> it.replaceAll("%(?!\\p{XDigit}{2})", "%25").replace("+", "%2B"))
+            .map(it -> new String(it.getBytes(UTF_8), ISO_8859_1))
             .map(it -> URLDecoder.decode(it, ISO_8859_1).getBytes(ISO_8859_1))
             .map(it -> "Basic " + Base64.getEncoder().encodeToString(it));
     }

@@ -28,6 +28,7 @@ class ForwardProxyTest {
             "ann@[::1]:8", "http://[::1]:8 Basic YW5uOg==",
             "http://a%5Cn:+@:%2F%ff\u00e9@gate", "http://gate:80 Basic YVxuOitAOi//w6k=",
             "http://ab:" + "aaa".repeat(3000) + "@gate", "http://gate:80 Basic YWI6" + "YWFh".repeat(3000),
+            "a:#?%@gate:1", "http://gate:1 Basic YTojPyU=",
             "Env", "http://lower:1 ")
             .forEach((text, expected) -> {
                 Map<String, String> environment = Map.of("https_proxy", "lower:1", "HTTPS_PROXY", "upper:1");
@@ -40,8 +41,7 @@ class ForwardProxyTest {
     @Test
     void aWrongProxyIsRefusedWithoutItsPassword() {
         for (String text : List.of(
-                "true", "gate:0", "https://a:secret@gate:1", "http://a:1/secret@gate", "a:secret%@gate:1",
-                "http://a:secret")) {
+                "true", "gate:0", "https://a:secret@gate:1", "http://a:1/secret@gate", "http://a:secret")) {
             Exception failure = assertThrows(
                 IllegalArgumentException.class, () -> Settings.load(Map.of("proxy", text), Optional.empty()));
             assertTrue(failure.getMessage().contains("proxy") && !failure.getMessage().contains("secret"), text);
