@@ -18,13 +18,14 @@ import (
 
 const maxBody = 64 << 20
 
-// A server is one IP address of a host.
+// A server is one IP address of a host, or of its proxy.
 type server struct {
 	host        *host
 	ip          string       // or "" if the host's name is not resolved yet
 	httpPort    atomic.Int64 // the port at which Tenure has answered, or 0
 	silentSince atomic.Int64 // the first cancellation of a call since its last answer, or 0
 	isSuspect   atomic.Bool  // an attempt has failed since the idle connections were closed
+	isUnproven  atomic.Bool  // it was chosen as the quickest, and has served nothing since
 
 	mu        sync.Mutex
 	pool      *http.Transport
@@ -56,7 +57,10 @@ func (s *server) isLearned() bool { return s.host.list != nil }
 
 func (s *server) String() string {
 	text := s.host.Scheme + "://" + s.host.HostPort(cmp.Or(int(s.httpPort.Load()), s.host.Port))
-	if s.ip != "" && s.ip != s.host.Host {
+	if s.host.proxy != nil {
+		text += " through the proxy " + s.host.proxy.String()
+	}
+	if s.ip != "" && s.ip != s.host.dialed {
 		text += " at " + s.ip
 	}
 	return text
@@ -86,7 +90,7 @@ func (s *server) roundTrip(ctx context.Context, e exchange) (*response, error) {
 	}
 	res, err := s.roundTripAt(ctx, s.host.Port, e)
 	isGuess := s.host.Fallback > s.host.Port // the user has not named the first port
-	if s.host.Fallback == 0 || !errors.Is(err, errNotHTTP) && !(isGuess && isRefused(err)) {
+	if s.host.Fallback == 0 || !errors.Is(err, errNotHTTP) && !(isGuess && (isRefused(err) || isProxyRefusal(err))) {
 		return res, err
 	}
 	res, second := s.roundTripAt(ctx, s.host.Fallback, e)
