@@ -34,6 +34,7 @@ mod dev_zone;
 mod dialing;
 mod latency_probe;
 mod no_server_detection;
+mod slow_dials;
 
 /// How many calls may wait for the task. Further calls wait in their callers.
 pub(crate) const CALLS_QUEUED_MAX: usize = 1024;
@@ -502,7 +503,7 @@ impl Driver {
 
     fn complete_call(&mut self, call: CallId, result: Result<ServerMessage, Failed>) {
         self.warn_of_default_endpoints(&result);
-        if result.is_err()
+        if matches!(result, Err(Failed::TimedOut { .. }))
             && let Some(advice) = self.dialing.take_advice()
         {
             (self.listeners.on_warning)(&advice);

@@ -51,7 +51,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         Exit::config(message)
     })?;
     let api_key = prompt_for_api_key()?;
-    let settings = settings_for(&api_key, &login.at);
+    let settings = settings_for(&api_key, &login.at).map_err(Exit::config)?;
     let dialer = settings.dialer().ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let given = Vec::from_iter(login.at.iter().map(|it| Options::normalize_endpoint(it)));
     let (at, native) = split_http_and_native(&dialer, &settings, &given).await?;
@@ -122,6 +122,7 @@ fn report_settings(me: &MeBody<'_>) {
         "TENURE_URLS",
         "TENURE_ZONE",
         "TENURE_CERT",
+        "TENURE_PROXY",
     ];
     for name in variables.into_iter().filter_map(env_var_unless_empty) {
         if std::env::var_os(name).is_some() {
@@ -174,17 +175,15 @@ async fn fetch_authority(dialer: &Dialer, at: &str, api_key: &str) -> Result<Opt
 
 /// The settings with this key. The files tell whether its cluster is known to use TLS. A broken one
 /// does not prevent a login, which may replace it.
-fn settings_for(api_key: &str, addresses: &[String]) -> ClientSettings {
-    let read = |sources: Sources| sources.endpoints(addresses).api_key(api_key).read().ok();
+fn settings_for(api_key: &str, addresses: &[String]) -> io::Result<ClientSettings> {
+    let read = |sources: Sources| sources.endpoints(addresses).api_key(api_key).read();
     // `@FILE` is no key.
     if authority_in_api_key(api_key).is_none() {
-        return ClientSettings::default();
+        return Ok(ClientSettings::default());
     }
     let sources = saved_login::sources().ok();
-    let settings = sources.and_then(|it| read(it.has_zone(true)));
-    settings
-        .or_else(|| read(Sources::of_process().without_user()))
-        .unwrap_or_default()
+    let settings = sources.and_then(|it| read(it.has_zone(true)).ok());
+    settings.map_or_else(|| read(Sources::of_process().without_user()), Ok)
 }
 
 /// Returns the HTTP address, and the native ones among those that the user gave.

@@ -215,15 +215,6 @@ pub(crate) async fn fetch_shared_config(service: &ServiceArgs, path: &str) -> Re
 pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let endpoints = service.endpoints();
     let answers = probe::probe_until_answer(&endpoints).await;
-    let proxies = Vec::from_iter(
-        endpoints
-            .iter()
-            .filter(|it| credentials::dialer().is_ingress(it))
-            .cloned(),
-    );
-    if !proxies.is_empty() {
-        return Ok(proxies);
-    }
     let explicit = answers.iter().filter(|one| one.is_http);
     let explicit: Vec<String> = explicit.map(|one| one.endpoint.clone()).collect();
     let first = answers
@@ -246,6 +237,15 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
             )
         }
     };
+    let proxies = Vec::from_iter(
+        endpoints
+            .iter()
+            .filter(|it| credentials::dialer().is_ingress(it))
+            .cloned(),
+    );
+    if !proxies.is_empty() {
+        return Ok(proxies);
+    }
     // Servers that have moved may report their old addresses until an operator corrects them.
     // With the usual ports, that for HTTP is one below the native endpoint.
     let native = endpoints.iter().filter(|at| !explicit.contains(at));

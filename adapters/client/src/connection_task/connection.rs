@@ -114,6 +114,7 @@ impl Driver {
 
     /// Connects anew, because the client has another API key.
     pub(super) fn reconnect(&mut self) {
+        self.dialing.on_credential_replaced();
         if let ConnectionState::ReadingKey(Attempt { link, .. }, _)
         | ConnectionState::Connecting(link, _)
         | ConnectionState::Up(link, _) = self.io.connection
@@ -159,7 +160,9 @@ impl Driver {
         if let Some(credential) = credential
             && let Some(file) = &mut self.credential_file
         {
-            file.on_used(&credential);
+            if file.on_used(&credential) {
+                self.dialing.on_credential_replaced();
+            }
             match credential {
                 Credential::Certificate(certificate) => self.dialing.use_certificate(&certificate),
                 Credential::ApiKey(api_key) => {

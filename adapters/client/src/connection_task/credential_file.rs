@@ -94,9 +94,9 @@ impl CredentialFile {
         })
     }
 
-    /// Records the key that a new connection uses.
-    pub(super) fn on_used(&mut self, key: &Credential) {
-        self.current = Some(key.clone());
+    /// Records the key that a new connection uses. Returns whether it is another one.
+    pub(super) fn on_used(&mut self, key: &Credential) -> bool {
+        self.current.replace(key.clone()).as_ref() != Some(key)
     }
 
     /// Starts a read, unless one runs already.

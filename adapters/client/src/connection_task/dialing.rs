@@ -1,6 +1,7 @@
 //! Makes connections: decides on TLS, and finds the native port beside one for HTTP.
 
 use super::BoxFuture;
+use super::slow_dials::SlowDials;
 use crate::options::Options;
 use crate::settings::ClientCertificate;
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ pub(super) struct Dialing {
     /// What the user can do about the last failure, and whether a warning has said so.
     advice: Option<String>,
     has_advised: bool,
+    slow_dials: SlowDials,
     /// Whether the program has chosen the dialer. Otherwise it follows from the API key.
     is_chosen: bool,
     requires_tls: bool,
@@ -47,6 +49,7 @@ impl Dialing {
                 .unwrap_or_else(|| options.routes.to_routes()),
             advice: None,
             has_advised: false,
+            slow_dials: SlowDials::default(),
             is_chosen: options.dialer.is_some(),
             requires_tls: options.requires_tls,
             has_malformed_key: false,
@@ -80,6 +83,11 @@ impl Dialing {
 
     pub(super) fn use_certificate(&mut self, certificate: &ClientCertificate) {
         self.dialer = certificate.dialer().or_routes(&self.routes);
+    }
+
+    /// Forgets the connections that were begun with earlier credentials.
+    pub(super) fn on_credential_replaced(&mut self) {
+        self.slow_dials = SlowDials::default();
     }
 
     fn protect(&mut self, api_key: &str) {
@@ -153,7 +161,17 @@ impl Dialing {
             return Box::pin(async { Err(io::Error::other("TLS needs a valid API key")) });
         }
         tracing::debug!(%address, "connecting");
-        self.connect(address, is_learned)
+        if let Some(error) = self.slow_dials.take_error() {
+            self.on_connect_error(&error);
+        } else if self.advice.is_none() {
+            self.on_connect_error(&io::ErrorKind::TimedOut.into()); // the core's timeout reports nothing
+        }
+        let connect = self.connect(address, is_learned);
+        let is_http_port = self.native.get(address).is_some_and(|it| it != address);
+        match self.dialer.may_pass_proxy(address) || is_http_port && self.dialer.has_tls() {
+            true => self.slow_dials.resume_or_start(address, connect),
+            false => connect,
+        }
     }
 
     /// Notes that the last dial has succeeded. Returns the first bytes to send.

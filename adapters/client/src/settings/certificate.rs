@@ -7,7 +7,7 @@ use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{AuthorityId, Connector, read_trusted_authorities};
 
 const NO_AUTHORITY: &str =
-    "the cluster's CA is unknown: set TENURE_CA to its ca.crt, or append that to the certificate";
+    "the cluster's CA is unknown: append its ca.crt to the certificate, or add it to TENURE_CA";
 
 /// Where a certificate is read.
 #[derive(Clone, Debug, Deserialize, PartialEq, Serialize)]

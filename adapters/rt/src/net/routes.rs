@@ -7,7 +7,6 @@ use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock};
 use tenure_core::base::value_parsers::Address;
 
@@ -128,7 +127,17 @@ pub struct Ingress {
     authorities: Option<String>,
     http_refusal: Option<String>,
     connector: OnceLock<Connector>,
-    has_answered: AtomicBool,
+    state: Mutex<IngressState>,
+}
+
+/// What the last connection to a URL has found.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum IngressState {
+    /// A server, or nothing that is trusted.
+    Unseen,
+    Working,
+    /// A proxy that has opened no tunnel.
+    Failing,
 }
 
 impl Ingress {
@@ -141,7 +150,7 @@ impl Ingress {
             authorities,
             http_refusal: None,
             connector: OnceLock::new(),
-            has_answered: AtomicBool::new(false),
+            state: Mutex::new(IngressState::Unseen),
         }
     }
 
@@ -168,12 +177,12 @@ impl Ingress {
         self.host() != self.address
     }
 
-    pub(super) fn has_answered(&self) -> bool {
-        self.has_answered.load(Ordering::Relaxed)
+    pub(super) fn state(&self) -> IngressState {
+        *lock(&self.state)
     }
 
-    pub(super) fn set_answered(&self, has_answered: bool) {
-        self.has_answered.store(has_answered, Ordering::Relaxed);
+    pub(super) fn set_state(&self, state: IngressState) {
+        *lock(&self.state) = state;
     }
 
     pub(super) fn check_http(&self) -> Result<(), RouteError> {

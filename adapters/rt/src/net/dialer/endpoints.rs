@@ -1,11 +1,11 @@
 //! Reaches a server at an address from a client's settings, where an ingress may answer.
 //!
-//! A direct connection always goes first, and needs only the cluster's own CA. An ingress shows itself by
+//! A direct connection goes first, and needs only the cluster's own CA. An ingress shows itself by
 //! failing that handshake. One handshake cannot serve both: for any name but its internal one, a server
 //! presents its operator's certificate, and would pass for an ingress.
 
 use super::{Dialer, start_tls, within};
-use crate::net::routes::Ingress;
+use crate::net::routes::{Ingress, IngressState};
 use crate::net::{RouteError, Stream, tunnel};
 use crate::tls::{is_no_tls_error, is_other_cluster_error};
 use crate::{clock, select};
@@ -18,12 +18,18 @@ const SILENT_PORT_DELAY: Duration = Duration::from_millis(50);
 /// The further delay if the port is open. A crowd of clients must not double its own handshakes.
 const OPEN_PORT_DELAY: Duration = Duration::from_millis(1500);
 
-const PROXY_ADVICE: &str = "If it is a proxy, write its address as https://HOST, use no --root, and set TENURE_CA unless the system trusts its CA";
+const PROXY_ADVICE: &str = "A proxy is accepted only at an https:// address and without --root, if its CA is in TENURE_CA or, without that, trusted by the system";
 
 impl Dialer {
     /// Whether an ingress has answered the last connection to this address.
     pub fn is_ingress(&self, address: &str) -> bool {
-        self.ingress_at(address).is_some_and(Ingress::has_answered)
+        self.ingress_at(address)
+            .is_some_and(|it| it.state() != IngressState::Unseen)
+    }
+
+    /// Whether a connection to this address may take the further round trips of a proxy.
+    pub fn may_pass_proxy(&self, address: &str) -> bool {
+        self.ingress_at(address).is_some() || self.uses_proxy_for(address)
     }
 
     /// What a user can do about an error of this dialer, if the error does not say it.
@@ -52,8 +58,11 @@ impl Dialer {
         match self.dial_server_or_ingress(address, timeout).await? {
             (stream, None) => Ok(stream),
             (stream, Some(ingress)) => {
-                self.open_tunnel(stream, ingress.host(), ingress.path(), timeout)
-                    .await
+                let opened = self
+                    .open_tunnel(stream, ingress.host(), ingress.path(), timeout)
+                    .await;
+                // It may be a server after all, which was restarting during the first handshake.
+                opened.inspect_err(|_| ingress.set_state(IngressState::Failing))
             }
         }
     }
@@ -78,38 +87,62 @@ impl Dialer {
         address: &str,
         timeout: Duration,
     ) -> io::Result<(Stream, Option<&Ingress>)> {
-        let is_open = AtomicBool::new(false);
-        let direct = self
-            .dial_and_report(address, timeout, &|| is_open.store(true, Ordering::Relaxed))
-            .await;
         let Some(ingress) = self.ingress_at(address) else {
-            return Ok((direct?, None));
+            return Ok((self.dial(address, timeout).await?, None));
         };
-        let error = match direct {
+        if ingress.state() == IngressState::Working {
+            return Ok((
+                self.dial_ingress(address, ingress, timeout).await?,
+                Some(ingress),
+            ));
+        }
+        let is_open = AtomicBool::new(false);
+        let error = match self
+            .dial_and_report(address, timeout, &|| is_open.store(true, Ordering::Relaxed))
+            .await
+        {
             Ok(stream) => {
-                ingress.set_answered(false);
+                ingress.set_state(IngressState::Unseen);
                 return Ok((stream, None));
             }
             Err(error) => error,
         };
         // A firewall may drop a handshake for an unknown name. At other ports it is a server that hangs.
         let is_silent = error.kind() == io::ErrorKind::TimedOut;
-        if !is_open.into_inner()
-            || is_no_tls_error(&error)
-            || is_silent && !ingress.has_default_port()
-        {
+        let may_be_ingress = is_open.into_inner()
+            && !is_no_tls_error(&error)
+            && (!is_silent || ingress.has_default_port());
+        if !may_be_ingress || ingress.connector().await?.is_none() {
             return Err(error);
         }
-        let Some(tls) = ingress.connector().await? else {
-            return Err(error);
-        };
-        match start_tls(self.open_socket(address, timeout).await?, tls, timeout).await {
+        match self.dial_ingress(address, ingress, timeout).await {
             Err(_) if is_silent => Err(error),
-            Err(error) => Err(error),
-            Ok(stream) => {
-                ingress.set_answered(true);
-                Ok((stream, Some(ingress)))
+            dialed => Ok((dialed?, Some(ingress))),
+        }
+    }
+
+    async fn dial_ingress(
+        &self,
+        address: &str,
+        ingress: &Ingress,
+        timeout: Duration,
+    ) -> io::Result<Stream> {
+        let tls = ingress
+            .connector()
+            .await?
+            .ok_or(io::ErrorKind::Unsupported)?;
+        match start_tls(self.open_socket(address, timeout).await?, tls, timeout).await {
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                ingress.set_state(IngressState::Unseen);
+                Err(match is_other_cluster_error(&error) {
+                    true => error,
+                    false => RouteError::permanent(format!(
+                        "{error}: check the URL, and the proxy's certificate"
+                    ))
+                    .into(),
+                })
             }
+            started => started.inspect(|_| ingress.set_state(IngressState::Working)),
         }
     }
 
