@@ -115,6 +115,10 @@ fn diagnose_to_exit_code(done: Result<ExitCode, Exit>, endpoints: Option<Vec<Str
         {
             exit = diagnosed;
         }
+        let settings = connect::credentials::settings();
+        if exit.is(tenure_client::codes::UNAUTHENTICATED) && settings.authority().is_some() && settings.api_key().is_none() {
+            exit.message = format!("the client certificate was refused: check that it is neither expired nor revoked, and that the servers trust its CA. The server says: {}", exit.message);
+        }
         log_exit_and_return_code(&exit)
     })
 }

@@ -116,6 +116,15 @@ async fn probe_address(endpoint: String, address: &str) -> EndpointAnswer {
         dialed,
     )
     .await;
+    // A proxy answers a request without TLS by an error of its own.
+    if beside.cluster.is_none() && credentials::settings().requires_tls() && !dialer.has_tls() {
+        let reason = "has an https:// URL, which needs an API key: set TENURE_API_KEY, or run `tenure login` with that URL";
+        return EndpointAnswer {
+            answer: Err(reason.to_owned()),
+            lacks_credentials: true,
+            ..direct
+        };
+    }
     let explained = |reason| {
         if beside.lacks_credentials || is_tunnel {
             return reason;
