@@ -4,6 +4,7 @@ pub(crate) mod all_zones;
 pub(crate) mod cluster_status;
 pub(crate) mod credentials;
 pub(crate) mod http;
+pub(crate) mod ingress;
 pub(crate) mod lock_loss_reason;
 pub(crate) mod native_client;
 pub(crate) mod notes;

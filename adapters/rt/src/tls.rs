@@ -284,8 +284,15 @@ const NO_TLS: &str = "it does not use TLS";
 /// The error if the certificate is from another authority.
 const FOREIGN: &str = "it does not belong to this cluster: it has another token key, or another machine intercepts the connection";
 
-/// Whether a handshake failed because the other side has another token key.
+/// The error if the certificate is from no cluster at all.
+pub(crate) const UNTRUSTED: &str = "it does not belong to this cluster, and is no trusted proxy. A proxy needs an https:// address, no --root, and a CA in TENURE_CA or, without that, one that the system trusts";
+
+/// Whether a handshake failed because the other side has another token key, or is no server.
 pub fn is_other_cluster_error(error: &io::Error) -> bool {
+    is_other_authority_error(error) || has_error_text(error, UNTRUSTED)
+}
+
+pub(crate) fn is_other_authority_error(error: &io::Error) -> bool {
     has_error_text(error, FOREIGN)
 }
 
@@ -312,6 +319,7 @@ fn handshake_error(error: &rustls::Error) -> io::Error {
     use rustls::{AlertDescription, CertificateError, Error, InvalidMessage};
     let message = match error {
         Error::InvalidMessage(InvalidMessage::InvalidContentType) => NO_TLS,
+        Error::General(text) if text == UNTRUSTED => UNTRUSTED,
         Error::InvalidCertificate(CertificateError::UnknownIssuer)
         | Error::AlertReceived(AlertDescription::UnknownCA) => FOREIGN,
         _ => return io::Error::new(io::ErrorKind::InvalidData, error.to_string()),

@@ -23,6 +23,7 @@ mod warm_up;
 
 use crate::args::{EndpointList, parse_endpoint_list};
 use crate::connect::credentials;
+use crate::connect::ingress;
 use crate::output::exit::{Code, Exit};
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};
@@ -274,6 +275,9 @@ async fn measure_throughput(bench: &BenchArgs) -> Result<RunReport, Exit> {
         let counted = measure_own_servers(bench, speaks, &own, "").await?;
         (own.server_count(), counted, Some(own.cold_start))
     } else {
+        let addresses = credentials::endpoints(&endpoints);
+        ingress::detect(&addresses).await?;
+        ingress::require_direct_connection(&addresses)?;
         let target = Target {
             protocol: speaks,
             endpoints: resolve_endpoints(&endpoints).await?,

@@ -2,7 +2,7 @@
 
 use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
-use crate::connect::{credentials, native_client};
+use crate::connect::{credentials, ingress, native_client};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::str_or_empty;
@@ -24,6 +24,9 @@ use tenure_server::console::progress::Progress;
 
 /// How long to wait for further servers after the first has answered.
 const STRAGGLER_WAIT: Duration = Duration::from_millis(200);
+
+/// The pause before a request is repeated at a proxy.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// How long to wait for an answer that needs no majority.
 const STALE_READ_TIMEOUT: Duration = Duration::from_secs(4);
@@ -214,6 +217,9 @@ pub(crate) async fn fetch_shared_config(service: &ServiceArgs, path: &str) -> Re
 /// from the addresses that the user gave.
 pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let endpoints = service.endpoints();
+    if ingress::detect(&endpoints).await? {
+        return Ok(endpoints);
+    }
     let answers = probe::probe_until_answer(&endpoints).await;
     let explicit = answers.iter().filter(|one| one.is_http);
     let explicit: Vec<String> = explicit.map(|one| one.endpoint.clone()).collect();
@@ -237,14 +243,8 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
             )
         }
     };
-    let proxies = Vec::from_iter(
-        endpoints
-            .iter()
-            .filter(|it| credentials::dialer().is_ingress(it))
-            .cloned(),
-    );
-    if !proxies.is_empty() {
-        return Ok(proxies);
+    if ingress::are_all_proxies(&endpoints) {
+        return Ok(endpoints);
     }
     // Servers that have moved may report their old addresses until an operator corrects them.
     // With the usual ports, that for HTTP is one below the native endpoint.
@@ -261,19 +261,6 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
         }
     }
     Ok(addresses)
-}
-
-/// Refuses a command that must ask each server, if a proxy has answered at one of these addresses.
-pub(crate) fn require_direct_connection(addresses: &[String]) -> Result<(), Exit> {
-    match addresses
-        .iter()
-        .find(|it| credentials::dialer().is_ingress(it))
-    {
-        Some(proxy) => Err(Exit::config(format!(
-            "this command needs a direct connection to the servers, and {proxy} is a proxy: set --endpoints to a server's own address"
-        ))),
-        None => Ok(()),
-    }
 }
 
 /// The servers' own HTTP addresses. Without discovery, only those of servers among the `endpoints`.
@@ -321,6 +308,9 @@ pub(crate) async fn sort_responsive_first(
     names: &[String],
     until: HostTime,
 ) -> Vec<String> {
+    if names.len() == 1 && ingress::are_all_proxies(names) {
+        return names.to_vec();
+    }
     let (sender, mut receiver) = mpsc::channel(names.len().max(1));
     for name in names {
         drop(spawn(report_responsive(
@@ -391,8 +381,18 @@ async fn send_with_failover(
         api_key: api_key.as_deref(),
         ..*request
     };
-    let (mut reason, mut silent) = (None, Vec::new());
-    for (index, http) in addresses.iter().enumerate() {
+    let mut reason = None;
+    let mut silent = Vec::new();
+    for (attempt, (index, http)) in addresses.iter().enumerate().cycle().enumerate() {
+        if index == 0 && attempt > 0 {
+            // A proxy may choose another server next time.
+            let has_time = until.since(clock::now()) > 2 * RETRY_PAUSE;
+            if !has_time || !addresses.iter().any(|it| dialer.is_ingress(it)) {
+                break;
+            }
+            silent.clear();
+            clock::sleep(RETRY_PAUSE).await;
+        }
         let left = until.since(clock::now());
         let is_last = index + 1 == addresses.len();
         let timeout = match request.method {

@@ -94,6 +94,19 @@ async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
 }
 
 async fn probe_address(endpoint: String, address: &str) -> EndpointAnswer {
+    let mut one = probe_both_ports(endpoint, address).await;
+    // A proxy answers a request without TLS by an error of its own, or not at all.
+    let is_unexplained = one.cluster.is_none() && !one.is_refused && !one.lacks_credentials;
+    if is_unexplained && credentials::settings().requires_tls() && !credentials::dialer().has_tls()
+    {
+        let reason = "has an https:// URL, which needs an API key: set TENURE_API_KEY, or run `tenure login` with that URL";
+        one.answer = Err(reason.to_owned());
+        one.lacks_credentials = true;
+    }
+    one
+}
+
+async fn probe_both_ports(endpoint: String, address: &str) -> EndpointAnswer {
     let dialer = credentials::dialer();
     let dialed = dialer.dial_endpoint(address, TIMEOUT).await;
     if dialer.is_ingress(address) {
@@ -116,15 +129,6 @@ async fn probe_address(endpoint: String, address: &str) -> EndpointAnswer {
         dialed,
     )
     .await;
-    // A proxy answers a request without TLS by an error of its own.
-    if beside.cluster.is_none() && credentials::settings().requires_tls() && !dialer.has_tls() {
-        let reason = "has an https:// URL, which needs an API key: set TENURE_API_KEY, or run `tenure login` with that URL";
-        return EndpointAnswer {
-            answer: Err(reason.to_owned()),
-            lacks_credentials: true,
-            ..direct
-        };
-    }
     let explained = |reason| {
         if beside.lacks_credentials || is_tunnel {
             return reason;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tenure_core::base::value_parsers::Address;
 use tenure_core::client::CONNECT_TIMEOUT;
 use tenure_rt::net::{Dialer, RouteError, Routes, Stream};
-use tenure_rt::tls::authority_in_api_key;
+use tenure_rt::tls::{authority_in_api_key, is_other_cluster_error};
 
 /// The first bytes of an answer over HTTP.
 const HTTP: &[u8] = b"HTTP/";
@@ -139,7 +139,10 @@ impl Dialing {
             .dialer
             .advice_for(error)
             .map(|it| format!("{error}. {it}"));
-        let advice = advice.or_else(|| RouteError::of(error).map(ToString::to_string));
+        let advice = advice.or_else(|| {
+            (RouteError::of(error).is_some() || is_other_cluster_error(error))
+                .then(|| error.to_string())
+        });
         self.advice = advice.filter(|_| !self.is_chosen && !self.has_advised);
     }
 
@@ -168,7 +171,10 @@ impl Dialing {
         }
         let connect = self.connect(address, is_learned);
         let is_http_port = self.native.get(address).is_some_and(|it| it != address);
-        match self.dialer.may_pass_proxy(address) || is_http_port && self.dialer.has_tls() {
+        match self.dialer.may_be_ingress(address)
+            || self.dialer.uses_proxy_for(address)
+            || is_http_port && self.dialer.has_tls()
+        {
             true => self.slow_dials.resume_or_start(address, connect),
             false => connect,
         }

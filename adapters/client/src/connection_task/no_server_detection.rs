@@ -12,6 +12,7 @@ pub(super) struct UnreachableDetector {
     timeout: Option<Duration>,
     started_at: HostTime,
     refusal_count: usize,
+    has_answered: bool,
 }
 
 impl UnreachableDetector {
@@ -20,13 +21,14 @@ impl UnreachableDetector {
             timeout,
             started_at: now,
             refusal_count: 0,
+            has_answered: false,
         }
     }
 
     /// A server answered. So refusals do not count from here on: the servers may only be away for a
     /// while.
     pub(super) const fn on_server_answered(&mut self) {
-        self.timeout = None;
+        self.has_answered = true;
     }
 
     /// Counts a failed connection. Returns whether to give up on that many `addresses`.
@@ -36,17 +38,18 @@ impl UnreachableDetector {
         addresses: usize,
         now: HostTime,
     ) -> bool {
+        let is_permanent = RouteError::of(error).is_some_and(RouteError::is_permanent);
         self.refusal_count = match error.kind() {
             io::ErrorKind::ConnectionRefused => self.refusal_count + 1,
-            _ if RouteError::of(error).is_some_and(RouteError::is_permanent) => {
-                self.refusal_count + 1
-            }
+            _ if is_permanent => self.refusal_count + 1,
             // A name may have an address for IPv6 on a machine without it.
             io::ErrorKind::AddrNotAvailable => self.refusal_count,
             _ => 0,
         };
         let is_over = |timeout| now.since(self.started_at) >= timeout;
-        self.refusal_count >= addresses && self.timeout.is_some_and(is_over)
+        !self.has_answered
+            && self.refusal_count >= addresses
+            && (is_permanent || self.timeout.is_some_and(is_over))
     }
 }
 

@@ -6,6 +6,7 @@
 //! its public key.
 
 use super::cluster_cert_verifier::CertificateRole;
+use super::pem::parse_certificates;
 use crate::sync::watch;
 use crate::{clock, lock};
 use rcgen::{
@@ -57,14 +58,17 @@ pub struct AuthorityId([u8; 16]);
 impl AuthorityId {
     /// The first CA of a cluster among the certificates of a PEM file.
     pub fn find_in(pem: &[u8]) -> Option<Self> {
-        super::pem::parse_certificates(pem)
+        parse_certificates(pem)
             .ok()?
             .iter()
-            .find_map(|der| {
-                let certificate = super::x509::Certificate::parse(der)?;
-                let id = Self::from_public_key(certificate.public_key());
-                (certificate.common_name()? == id.common_name()).then_some(id)
-            })
+            .find_map(|it| Self::of_certificate(it))
+    }
+
+    /// `None` unless this is the certificate of a cluster's CA.
+    pub(super) fn of_certificate(der: &[u8]) -> Option<Self> {
+        let certificate = super::x509::Certificate::parse(der)?;
+        let id = Self::from_public_key(certificate.public_key());
+        (certificate.common_name()? == id.common_name()).then_some(id)
     }
 
     fn common_name(self) -> String {

@@ -4,7 +4,7 @@
 //! let in, and the keys exist only in the memory of a process.
 
 use super::cluster_authority::{Authorities, AuthorityId};
-use super::signature_algorithms;
+use super::{UNTRUSTED, signature_algorithms};
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::verify_tls13_signature;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
@@ -108,8 +108,18 @@ impl ServerCertVerifier for ServerVerifier {
         _: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        verify_server_chain(&self.0, (leaf, others), KeyUsage::server_auth(), now)?;
-        Ok(ServerCertVerified::assertion())
+        let is_of_cluster = || {
+            others
+                .iter()
+                .any(|it| AuthorityId::of_certificate(it).is_some())
+        };
+        match verify_server_chain(&self.0, (leaf, others), KeyUsage::server_auth(), now) {
+            Ok(()) => Ok(ServerCertVerified::assertion()),
+            Err(CertificateError::UnknownIssuer) if !is_of_cluster() => {
+                Err(Error::General(UNTRUSTED.to_owned()))
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     fn verify_tls12_signature(

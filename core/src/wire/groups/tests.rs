@@ -170,9 +170,6 @@ fn the_settings_of_a_group_do_not_change_the_format_that_other_groups_get() {
         let sent = EncodedConfig::new(&stored, now);
         assert_eq!(sent.0[0], encoded_config().0[0]);
         assert_eq!(sent.parse().unwrap().0.version(), stored.version());
-        assert_eq!(
-            crate::config::SharedConfig::parse(&stored.encode()),
-            Ok(stored)
-        );
+        assert_eq!(SharedConfig::parse(&stored.encode()), Ok(stored));
     }
 }

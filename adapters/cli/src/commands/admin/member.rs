@@ -8,6 +8,7 @@ use crate::commands::admin::member_table::{MEMBER_COLUMNS, member_row};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
+use crate::connect::ingress;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};
@@ -114,7 +115,7 @@ async fn recommend_token_key_rotation(gone: u64, service: &ServiceArgs) {
 /// addresses.
 async fn join_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let known = http::discover_addresses(service).await?;
-    http::require_direct_connection(&known)?;
+    ingress::require_direct_connection(&known)?;
     let state = ClusterState::fetch(&known).await.unwrap_or_default();
     let running = state.servers.into_iter().filter(|it| it.status.is_some());
     let running = Vec::from_iter(running.map(|it| it.http));

@@ -7,7 +7,7 @@
 use super::{Dialer, start_tls, within};
 use crate::net::routes::{Ingress, IngressState};
 use crate::net::{RouteError, Stream, tunnel};
-use crate::tls::{is_no_tls_error, is_other_cluster_error};
+use crate::tls::{UNTRUSTED, is_no_tls_error, is_other_authority_error, is_other_cluster_error};
 use crate::{clock, select};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,8 +18,6 @@ const SILENT_PORT_DELAY: Duration = Duration::from_millis(50);
 /// The further delay if the port is open. A crowd of clients must not double its own handshakes.
 const OPEN_PORT_DELAY: Duration = Duration::from_millis(1500);
 
-const PROXY_ADVICE: &str = "A proxy is accepted only at an https:// address and without --root, if its CA is in TENURE_CA or, without that, trusted by the system";
-
 impl Dialer {
     /// Whether an ingress has answered the last connection to this address.
     pub fn is_ingress(&self, address: &str) -> bool {
@@ -27,21 +25,17 @@ impl Dialer {
             .is_some_and(|it| it.state() != IngressState::Unseen)
     }
 
-    /// Whether a connection to this address may take the further round trips of a proxy.
-    pub fn may_pass_proxy(&self, address: &str) -> bool {
-        self.ingress_at(address).is_some() || self.uses_proxy_for(address)
+    /// Whether the settings allow an ingress at this address.
+    pub fn may_be_ingress(&self, address: &str) -> bool {
+        self.ingress_at(address).is_some()
     }
 
     /// What a user can do about an error of this dialer, if the error does not say it.
     pub fn advice_for(&self, error: &io::Error) -> Option<&'static str> {
-        match is_other_cluster_error(error) {
-            true => Some(PROXY_ADVICE),
-            false => self
-                .routes
-                .as_ref()?
-                .unused_proxy_advice()
-                .filter(|_| RouteError::of(error).is_none()),
-        }
+        self.routes
+            .as_ref()?
+            .unused_proxy_advice()
+            .filter(|_| RouteError::of(error).is_none())
     }
 
     fn ingress_at(&self, address: &str) -> Option<&Ingress> {
@@ -111,6 +105,7 @@ impl Dialer {
         let is_silent = error.kind() == io::ErrorKind::TimedOut;
         let may_be_ingress = is_open.into_inner()
             && !is_no_tls_error(&error)
+            && !is_other_authority_error(&error)
             && (!is_silent || ingress.has_default_port());
         if !may_be_ingress || ingress.connector().await?.is_none() {
             return Err(error);
@@ -134,13 +129,7 @@ impl Dialer {
         match start_tls(self.open_socket(address, timeout).await?, tls, timeout).await {
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 ingress.set_state(IngressState::Unseen);
-                Err(match is_other_cluster_error(&error) {
-                    true => error,
-                    false => RouteError::permanent(format!(
-                        "{error}: check the URL, and the proxy's certificate"
-                    ))
-                    .into(),
-                })
+                Err(explain_failed_handshake(&error))
             }
             started => started.inspect(|_| ingress.set_state(IngressState::Working)),
         }
@@ -202,6 +191,20 @@ impl Dialer {
         let socket = within(timeout, Box::pin(tunnel::open(outer, host, path))).await?;
         start_tls(socket, tls, timeout).await
     }
+}
+
+fn explain_failed_handshake(error: &io::Error) -> io::Error {
+    if is_other_cluster_error(error) {
+        return io::Error::new(error.kind(), UNTRUSTED);
+    }
+    // The TLS library gives this cause no type that could be matched.
+    let advice = match error.to_string().contains("CaUsedAsEndEntity") {
+        true => {
+            "the proxy presents a CA's certificate: make one with `openssl req -x509 -addext basicConstraints=CA:FALSE`"
+        }
+        false => "check the URL, and the proxy's certificate",
+    };
+    RouteError::permanent(format!("{error}: {advice}")).into()
 }
 
 fn join_errors(direct: io::Error, tunnel: &io::Error) -> io::Error {

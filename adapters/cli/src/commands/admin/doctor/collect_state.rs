@@ -6,6 +6,7 @@ use crate::args::ServiceArgs;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
+use crate::connect::ingress;
 use crate::connect::probe::{self, EndpointAnswer};
 use crate::output::exit::{Code, Exit};
 use serde::Deserialize as _;
@@ -30,7 +31,7 @@ const GROUP: &str = "endpoints";
 
 pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
     let answers = probe::probe_all(&service.endpoints()).await;
-    if let Err(exit) = http::require_direct_connection(&service.endpoints()) {
+    if let Err(exit) = ingress::require_direct_connection(&service.endpoints()) {
         return vec![no_cluster_state_error(exit)];
     }
     // The first answer decides which cluster is checked.

@@ -7,6 +7,7 @@ use crate::args::ConfigEditArgs;
 use crate::commands::admin::config_change::{send_config_change, split_settings};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
+use crate::connect::ingress;
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
 use crate::output::response_reader::{array_or_empty, str_or_empty};
@@ -74,7 +75,7 @@ async fn replace_by_invitation(
         return Err(already_replacing_error(old, next));
     }
     let addresses = http::discover_addresses(service).await?;
-    http::require_direct_connection(&addresses)?;
+    ingress::require_direct_connection(&addresses)?;
     let servers = ClusterState::fetch(&addresses).await?;
     ensure_server_is_down((id, str_or_empty(&old["http"])), &servers, addresses).await?;
     // The invitation comes first, since it needs the greater permission.
