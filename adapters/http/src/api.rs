@@ -7,3 +7,4 @@ pub(crate) mod operation;
 pub(crate) mod route_lookup;
 pub(crate) mod router;
 pub(crate) mod routes;
+pub(crate) mod tunnel;

@@ -14,7 +14,6 @@ use crate::request::trace_id::TraceIdGenerator;
 use crate::response::dry_run;
 use crate::response::memory_limit::{Reader, ResponseMemoryLimit};
 use crate::response::problem::Problem;
-use crate::serve::tunnel::Tunnels;
 use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
 use crate::state::last_backup::LastBackup;
@@ -31,6 +30,7 @@ use std::net::IpAddr;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::OnceLock;
 use std::time::Duration;
 use tenure_core::base::ids::{Slot, SnapshotId, TraceId, ZoneId};
 use tenure_core::base::time::HostTime;
@@ -46,6 +46,7 @@ use tenure_core::query::ItemView;
 use tenure_history::History;
 use tenure_host::{GroupDialer, PublishedConfig};
 use tenure_rt::net::Dialer;
+use tenure_rt::net::tunnel::TunnelSender;
 use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
 
 mod authentication;
@@ -96,7 +97,10 @@ pub(crate) struct AppState {
     /// Pages of events that listeners share.
     pub(crate) event_cache: EventPageCache,
     pub(crate) answer_limit: ResponseMemoryLimit,
-    pub(crate) tunnels: Tunnels,
+    /// `None` without TLS.
+    pub(crate) tunnels: Option<TunnelSender>,
+    /// It never changes, so requests for tunnels cause no further work for the node.
+    pub(crate) was_founded_with_tunnel: OnceLock<bool>,
     pub(crate) round_robin: RoundRobin,
     pub(crate) open_waits: OpenWaits,
     /// [`WAIT_MARGIN`], or a shorter time in tests.

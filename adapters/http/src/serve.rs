@@ -30,7 +30,7 @@ use prometheus::Registry;
 use std::convert::Infallible;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tenure_core::groups::{self, Superseded};
 use tenure_history::History;
@@ -45,7 +45,6 @@ use tenure_rt::tls::OperatorCerts;
 use tenure_rt::{clock, select, spawn};
 
 pub(crate) mod connection;
-pub(crate) mod tunnel;
 
 /// The maximum number of connections that get a single answer. A server uses these while it is not
 /// ready, or when it has the maximum number of normal connections.
@@ -157,7 +156,8 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         status_cache: StatusCache::default(),
         event_cache: EventPageCache::default(),
         answer_limit: ResponseMemoryLimit::default(),
-        tunnels: tunnel::Tunnels::new(served.tunnels),
+        tunnels: served.tunnels,
+        was_founded_with_tunnel: OnceLock::new(),
         round_robin: RoundRobin::default(),
         open_waits: OpenWaits::default(),
         wait_margin: WAIT_MARGIN,

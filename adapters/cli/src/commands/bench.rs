@@ -22,8 +22,7 @@ mod waiter_listener_load;
 mod warm_up;
 
 use crate::args::{EndpointList, parse_endpoint_list};
-use crate::connect::credentials;
-use crate::connect::ingress;
+use crate::connect::{credentials, ingress};
 use crate::output::exit::{Code, Exit};
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};

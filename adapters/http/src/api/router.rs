@@ -3,6 +3,7 @@
 
 use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
+use crate::api::tunnel::answer_upgrade;
 use crate::api::{csrf, openapi, openapi_viewer};
 use crate::context::field_warnings;
 use crate::context::forwarding::{
@@ -19,7 +20,6 @@ use crate::request::trace_id::TracedRequest;
 use crate::response::json_document::response_with_headers;
 use crate::response::member_list::{add_member_list, changed_member_list};
 use crate::response::problem::{HandlerResult, Problem};
-use crate::serve::tunnel::answer_upgrade;
 use crate::transport::body::{Body, Request, Response};
 use crate::transport::connection_info::Source;
 use crate::transport::unsent_answers::SharedBody;

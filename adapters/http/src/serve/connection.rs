@@ -4,7 +4,7 @@
 //! 9113 has removed it.
 
 use crate::api::router::Router;
-use crate::serve::tunnel;
+use crate::api::tunnel;
 use crate::transport::body::Body;
 use crate::transport::connection_info::Source;
 use crate::transport::disconnect::{RequestCounter, SharedSocket};

@@ -6,9 +6,8 @@ use crate::commands::admin::config_change::{
 };
 use crate::commands::admin::member_table::{MEMBER_COLUMNS, member_row};
 use crate::connect::cluster_status::ClusterState;
-use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
-use crate::connect::ingress;
+use crate::connect::{credentials, ingress};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};

@@ -5,8 +5,8 @@ use super::events::{LastEvents, read_last_events};
 use super::{EVENTS_DEFAULT, HistoryArgs, HistoryFormat};
 use crate::commands::inspect::lock_events::{event_table, print_events};
 use crate::commands::inspect::ls::read_with_reserved_locks;
-use crate::connect::http;
 use crate::connect::native_client::connect_client;
+use crate::connect::{http, ingress};
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, warn_if_stale};
 use std::time::Duration;
@@ -34,6 +34,13 @@ pub(super) async fn print_last_events(args: &HistoryArgs) -> Result<(), Exit> {
 }
 
 async fn read_last_events_if_reachable(args: &HistoryArgs) -> Result<LastEvents<'_>, Exit> {
+    // A distant proxy takes longer than the search for a port below.
+    if ingress::detect(&args.service.endpoints())
+        .await
+        .unwrap_or(false)
+    {
+        return read_last_events(args).await;
+    }
     let timeout = args.service.patience.unwrap_or(HTTP_TIMEOUT);
     let health = clock::timeout(timeout, http::get(&args.service, "/healthz")).await;
     health.ok_or_else(|| Exit::refused("no HTTP port answers"))??;

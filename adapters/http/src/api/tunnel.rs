@@ -8,37 +8,19 @@ use http::header::ORIGIN;
 use http::request::Parts;
 use http::{Request, Version};
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use tenure_core::base::ids::Slot;
 use tenure_core::groups::OwnNode as _;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::wire::codes;
 use tenure_rt::net::Stream;
-use tenure_rt::net::tunnel::{NO_UPGRADE, TUNNEL_OFF, TunnelSender};
+use tenure_rt::net::tunnel::{NO_UPGRADE, TUNNEL_OFF};
 use tenure_rt::{select, spawn};
 use tungstenite::handshake::server::create_response_with_body;
 
-/// What a server needs for tunnels.
-#[derive(Default)]
-pub(crate) struct Tunnels {
-    /// `None` without TLS.
-    sender: Option<TunnelSender>,
-    /// It never changes, so clients without credentials cause no further work for the node.
-    was_founded_with_tunnel: OnceLock<bool>,
-}
-
-impl Tunnels {
-    pub(crate) const fn new(sender: Option<TunnelSender>) -> Self {
-        Self {
-            sender,
-            was_founded_with_tunnel: OnceLock::new(),
-        }
-    }
-}
-
 fn is_tunnel_on(state: &AppState) -> bool {
-    let known = state.tunnels.was_founded_with_tunnel.get();
+    let known = state.was_founded_with_tunnel.get();
     known.is_some_and(|it| state.config.current().shared().allows_tunnel(*it))
 }
 
@@ -57,13 +39,13 @@ pub(crate) async fn answer_upgrade(state: &AppState, parts: Parts) -> HandlerRes
         "Origin",
         "web pages can't open a tunnel",
     )?;
-    if state.tunnels.sender.is_none() {
+    if state.tunnels.is_none() {
         return Err(Problem::not_found("a server without TLS has no tunnel"));
     }
     if !state.config.current().takes_clients() {
         return Err(not_ready());
     }
-    let known = &state.tunnels.was_founded_with_tunnel;
+    let known = &state.was_founded_with_tunnel;
     if known.get().is_none() {
         match state.ask(ClientRequest::Stale(Query::Config)).await {
             Reply::Config { slot, .. } if slot == Slot::default() => return Err(not_ready()),
@@ -85,8 +67,8 @@ pub(crate) async fn answer_upgrade(state: &AppState, parts: Parts) -> HandlerRes
 }
 
 /// Passes a connection to the native port, and ends it if the tunnel is turned off.
-pub(super) async fn hand_over(state: Arc<AppState>, stream: Stream, from: SocketAddr) {
-    let Some(sender) = &state.tunnels.sender else {
+pub(crate) async fn hand_over(state: Arc<AppState>, stream: Stream, from: SocketAddr) {
+    let Some(sender) = &state.tunnels else {
         return;
     };
     let mut keep_open = sender.send(stream, from).await;
