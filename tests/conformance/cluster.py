@@ -41,6 +41,7 @@ class Cluster(Api):
         self.ca = folder / "ca.crt" if tls else None
         self.api_key: str | None = None
         self.kills = 0
+        self.root = folder / "d"
         self._folder = folder
         self._servers: dict[int, subprocess.Popen[bytes]] = {}
         self._killing = asyncio.Lock()
@@ -49,7 +50,7 @@ class Cluster(Api):
 
     def serve(self, server: int) -> None:
         """Starts a server, also again after a kill."""
-        words = ["serve", "--dev", "--port", str(self.ports[0]), "--data", str(self._folder / "d")]
+        words = ["serve", "--dev", "--port", str(self.ports[0]), "--data", str(self.root)]
         if len(self.ports) > 1:
             words += ["--servers", str(len(self.ports)), "--member", str(server + 1)]
         words += ["--tls"] if self.ca else []
@@ -62,7 +63,7 @@ class Cluster(Api):
             )
 
     async def start(self) -> None:
-        (self._folder / "d").mkdir(parents=True)
+        self.root.mkdir(parents=True)
         await output_of(os.environ["TENURE"], "token-key", self._folder / "d/token.key")
         self._tls = unchecked_tls() if self.ca else None
         for server in range(len(self.ports)):
@@ -85,7 +86,7 @@ class Cluster(Api):
         return await self.operate("user", "add", *words)
 
     async def operate(self, *words: str) -> str:
-        place = ["--root", str(self._folder / "d"), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
+        place = ["--root", str(self.root), "--endpoints", f"127.0.0.1:{self.ports[0] + 1}"]
         return await output_of(os.environ["TENURE"], *words, *place)
 
     def _beside(self, name: str) -> "Cluster":

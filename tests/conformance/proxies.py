@@ -5,6 +5,7 @@ import contextlib
 import os
 import re
 import shutil
+import signal
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -71,6 +72,9 @@ class Daemon:
     async def kill(self) -> None:
         await self._program.stop()
 
+    def freeze(self) -> None:
+        self._program.process.send_signal(signal.SIGSTOP)
+
     async def _listens(self) -> bool:
         assert self._program.process.returncode is None, self._program.errors
         with contextlib.suppress(OSError):
@@ -88,6 +92,14 @@ class Proxy:
     certificate: Certificate
     network: Network
     daemon: Daemon
+    configuration: Path
+
+    async def reconfigure(self, old: str, new: str) -> None:
+        text = self.configuration.read_text()
+        assert old in text
+        self.configuration.write_text(text.replace(old, new))
+        await self.daemon.kill()
+        await self.daemon.start()
 
     async def client(self, s: Scene, own_process: bool = False) -> Client:
         return await s.client(own_process, urls=[self.url], ca=str(self.certificate.file))
@@ -119,10 +131,10 @@ class _Setup:
         text = re.sub(r":?\b443 ssl", f"127.0.0.1:{self.port} ssl", text)
         return text.replace(f"/etc/{program}", str(self.folder))
 
-    async def proxy(self, daemon: Daemon, prefix: str) -> Proxy:
+    async def proxy(self, daemon: Daemon, file: Path, prefix: str) -> Proxy:
         await daemon.start()
         url = f"https://127.0.0.1:{self.port}{prefix}"
-        return Proxy(url, self.certificate, self.network, daemon)
+        return Proxy(url, self.certificate, self.network, daemon, file)
 
 
 def path_of(name: str) -> str:
@@ -142,7 +154,7 @@ async def haproxy(s: Scene, as_in_manual: bool, certificate: Certificate | None 
     file = setup.folder / "haproxy.cfg"
     file.write_text(defaults + section)
     command = [path_of("haproxy"), "-db", "-f", str(file)]
-    return await setup.proxy(Daemon(s, command, setup.port), "" if as_in_manual else PREFIX)
+    return await setup.proxy(Daemon(s, command, setup.port), file, "" if as_in_manual else PREFIX)
 
 
 async def nginx(s: Scene, as_in_manual: bool, certificate: Certificate | None = None) -> Proxy:
@@ -161,4 +173,4 @@ async def nginx(s: Scene, as_in_manual: bool, certificate: Certificate | None = 
     file.write_text(text.replace("include /etc/nginx/conf.d/*.conf;", site))
     in_one_process = "daemon off; master_process off;"
     command = [path_of("nginx"), "-e", "stderr", "-c", str(file), "-g", in_one_process]
-    return await setup.proxy(Daemon(s, command, setup.port), "" if as_in_manual else PREFIX)
+    return await setup.proxy(Daemon(s, command, setup.port), file, "" if as_in_manual else PREFIX)

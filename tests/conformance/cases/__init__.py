@@ -11,6 +11,8 @@ from . import (
     bookings,
     bursts,
     claims,
+    client_certificates,
+    commands,
     forward_proxies,
     groups,
     handover,
@@ -23,6 +25,9 @@ from . import (
     security,
     settings,
     shutdown,
+    trust,
+    tunnel_outages,
+    tunnel_refusals,
     withdrawals,
     zones,
 )
@@ -32,3 +37,4 @@ __all__ = ["ALONE", "CASES", "HEAVY", "NEEDS", "SLOW", "TIMED", "Case", "check_l
 __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queues", "readmes"]
 __all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
 __all__ += ["bookings", "bursts", "forward_proxies", "one_url", "quickest", "withdrawals", "zones"]
+__all__ += ["client_certificates", "commands", "trust", "tunnel_outages", "tunnel_refusals"]

@@ -1,15 +1,18 @@
 """The setting `proxy`, with Tinyproxy between a client and the server."""
 
+from collections.abc import Awaitable
+
+from api import until
 from forward_proxy import PASSWORD, USER, ForwardProxy, driver_resolving, shows_password
 from proxies import HOST
 from scene import LONG, Driver, Scene, refused, safe
 
-from .rules import Case, heavy, lengthy, needs, through_proxies, tls_only
+from .rules import Case, heavy, lengthy, needs, tls_only
 from .settings import write
 
 
 def with_tinyproxy(function: Case) -> Case:
-    return heavy(needs("tinyproxy", "namespaces")(through_proxies(tls_only(function))))
+    return heavy(needs("tinyproxy", "namespaces")(tls_only(function)))
 
 
 async def proxy_to_server(s: Scene) -> ForwardProxy:
@@ -26,6 +29,17 @@ async def locks(s: Scene, driver: Driver, host: str | None, **fields: object) ->
     lock = await driver.send("lock", client=client.id, name=s.name, ttl_ms=LONG, wait_ms=0)
     assert [holder["fence"] for holder in await s.holders()] == [lock.fence]
     await lock.then("release")
+
+
+async def message_of(driver: Driver, attempt: Awaitable[None], *codes: str) -> str:
+    """The Rust client gives its advice in a warning."""
+    start = len(driver.program.errors)
+    error = await refused(attempt, *codes)
+
+    async def warning() -> str:
+        return driver.program.errors[start:].rpartition("\n")[0]
+
+    return error.detail + (await until(warning) if driver.name == "rust" else "")
 
 
 @with_tinyproxy
@@ -57,8 +71,8 @@ async def a_forward_proxy_that_refuses_is_named_without_its_password(s: Scene) -
     # Tinyproxy answers 407 without credentials, but 401 to wrong ones.
     for url in (proxy.address, proxy.url.replace("open", "wrong")):
         write(file, proxy=url)
-        error = await refused(locks(s, driver, HOST, patience_ms=LONG))
-        assert "TENURE_PROXY" in error.detail and not shows_password(error.detail), error
+        said = await message_of(driver, locks(s, driver, HOST, patience_ms=LONG))
+        assert "TENURE_PROXY" in said and not shows_password(said), said
     for url in (
         proxy.url.replace("http", "socks5"),
         proxy.url.replace("http", "https"),
@@ -71,10 +85,10 @@ async def a_forward_proxy_that_refuses_is_named_without_its_password(s: Scene) -
         assert "proxy" in error.detail.lower() and not shows_password(error.detail), error
 
     write(file, proxy=proxy.url, endpoints=[f"{HOST}:443"])
-    error = await refused(locks(s, driver, None, patience_ms=s.short // 3), "unavailable")
-    assert proxy.address in error.detail and "403" in error.detail, error
+    said = await message_of(driver, locks(s, driver, None, patience_ms=s.short // 3), "unavailable")
+    assert proxy.address in said and "403" in said, said
     assert f"{HOST}:443" in proxy.targets() and f"{HOST}:442" not in proxy.targets()
-    assert not shows_password(error.detail + driver.program.errors)
+    assert not shows_password(said + driver.program.errors)
 
 
 @lengthy
@@ -89,9 +103,9 @@ async def the_forward_proxy_of_the_environment_is_used_only_on_request(s: Scene)
     driver = await driver_resolving(
         s, direct, HTTPS_PROXY=proxy.url, NO_PROXY=listed, TENURE_CLIENT_FILE=str(file)
     )
-    error = await refused(locks(s, driver, HOST, patience_ms=s.short // 3), "unavailable")
-    assert "HTTPS_PROXY" in error.detail and "TENURE_PROXY=env" in error.detail, error
-    assert not shows_password(error.detail) and not proxy.network.accepted
+    said = await message_of(driver, locks(s, driver, HOST, patience_ms=s.short // 3), "unavailable")
+    assert "HTTPS_PROXY" in said and "TENURE_PROXY=env" in said, said
+    assert not shows_password(said) and not proxy.network.accepted
     write(file, proxy="Env")
     for host in direct:
         await locks(s, driver, host)

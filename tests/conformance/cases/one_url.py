@@ -7,7 +7,7 @@ from forward_proxy import ForwardProxy, driver_resolving, resolving
 from proxies import HOST, Certificate, Daemon, Proxy, haproxy, nginx
 from scene import LONG, Client, Driver, Scene, refused
 
-from .rules import heavy, lengthy, needs, not_for, slow, through_proxies, timed, tls_only
+from .rules import heavy, lengthy, needs, not_for, slow, timed, tls_only
 
 ACTION = Path(__file__).resolve().parents[3] / "adapters/clients/node/action"
 
@@ -41,7 +41,6 @@ async def client_through(s: Scene, proxy: ForwardProxy, ingress: Proxy, zone: st
 
 @heavy
 @needs("haproxy", "nginx")
-@through_proxies
 @tls_only
 async def one_url_and_a_key_are_enough(s: Scene) -> None:
     await hide_members(s)
@@ -63,7 +62,6 @@ async def one_url_and_a_key_are_enough(s: Scene) -> None:
 @lengthy
 @heavy
 @needs("nginx", "tinyproxy", "namespaces")
-@through_proxies
 @tls_only
 async def one_url_reaches_the_zone_of_a_second_group(s: Scene) -> None:
     home = await s.own_cluster()
@@ -135,7 +133,6 @@ async def outlasts_restart_of_ingress(s: Scene, ingress: Proxy) -> None:
 @lengthy
 @slow
 @needs("nginx")
-@through_proxies
 @timed
 @tls_only
 async def one_url_keeps_lock_and_position_while_nginx_restarts(s: Scene) -> None:
@@ -146,7 +143,6 @@ async def one_url_keeps_lock_and_position_while_nginx_restarts(s: Scene) -> None
 @lengthy
 @slow
 @needs("haproxy")
-@through_proxies
 @timed
 @tls_only
 async def one_url_keeps_lock_and_position_while_haproxy_restarts(s: Scene) -> None:
@@ -157,7 +153,6 @@ async def one_url_keeps_lock_and_position_while_haproxy_restarts(s: Scene) -> No
 @lengthy
 @slow
 @needs("haproxy", "tinyproxy", "namespaces")
-@through_proxies
 @timed
 @tls_only
 async def one_url_keeps_lock_and_position_while_a_forward_proxy_restarts(s: Scene) -> None:

@@ -106,8 +106,11 @@ def not_for(*drivers: str) -> Callable[[Case], Case]:
 
 
 http_only = not_for("rust")
-# The cases in which a client passes an ingress or a forward proxy.
-through_proxies = not_for("rust")
+
+
+def native_only(function: Case) -> Case:
+    """A case of `tenure` or the Rust client, with TLS."""
+    return not_for("go", "java", "node", "python-threads", "python-asyncio")(tls_only(function))
 
 
 def tls_choices(case: Case, client: Installed, turn: int) -> list[bool]:

@@ -12,9 +12,9 @@ from pathlib import Path
 
 from program import Program
 
-from . import scenarios
+from . import firewall, scenarios
 from .failover import FAULTS, ROWS, cell
-from .holders import COMMAND_LINE
+from .holders import COMMAND_LINE, NATIVE_CLIENTS
 from .site import Site
 
 __all__ = ["COMMAND_LINE", "SCENARIOS", "chosen", "clients_of", "play"]
@@ -28,6 +28,7 @@ _OTHERS: list[Scenario] = [
     scenarios.a_name_moves_to_another_server,
     scenarios.a_key_from_a_file_goes_only_to_its_cluster,
     scenarios.the_default_address_gets_a_warning,
+    firewall.one_open_port_is_enough,
 ]
 _CELLS = {f"{row.__name__}::{fault.__name__}": (row, fault) for row in ROWS for fault in FAULTS}
 SCENARIOS = {scenario.__name__: scenario for scenario in _OTHERS}
@@ -42,9 +43,11 @@ def chosen() -> list[str]:
 
 
 def clients_of(scenario: str, clients: list[str]) -> list[str]:
-    """The native protocol never relies on the system's authorities."""
+    """Only native clients have a tunnel, which hides their key from any proxy."""
     if SCENARIOS[scenario] is scenarios.a_key_from_a_file_goes_only_to_its_cluster:
-        return [name for name in clients if name not in ("rust", COMMAND_LINE)]
+        return [name for name in clients if name not in NATIVE_CLIENTS]
+    if SCENARIOS[scenario] is firewall.one_open_port_is_enough:
+        return [name for name in clients if name in NATIVE_CLIENTS]
     return clients
 
 

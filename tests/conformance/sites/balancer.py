@@ -50,7 +50,7 @@ class Balancer:
         for name, port in PORTS.items():
             bind, to_server = f"bind :{port}", ""
             if reads_http and name == "http":
-                await _make_certificate()
+                await make_certificate()
                 bind += f" ssl crt {CERTIFICATE}\n    mode http"
                 to_server = f" ssl ca-file {CA} verifyhost {NAME}"
             text += f"listen {name}\n    {bind}\n"
@@ -83,10 +83,11 @@ class Balancer:
         return {row["svname"] for row in rows if int(row["stot"])}
 
 
-async def _make_certificate() -> None:
+async def make_certificate() -> None:
     await output_of(
         *("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256"),
         *("-nodes", "-subj", f"/CN={NAME}", "-addext", f"subjectAltName=DNS:{NAME}"),
+        *("-addext", "basicConstraints=CA:FALSE"),
         *("-out", CERTIFICATE, "-keyout", f"{CERTIFICATE}.key"),
     )
     await output_of(

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from api import until
 
 from .balancer import TRUST, Balancer
-from .holders import TTL_MS
+from .holders import NATIVE_CLIENTS, TTL_MS
 from .servers import NAME, Server, Servers
 from .site import Client, Site
 
@@ -57,6 +57,9 @@ async def tcp_balancer(site: Site) -> Way:
 
 
 async def http_balancer(site: Site) -> Way:
+    for client in site.clients:
+        if client.name in NATIVE_CLIENTS:
+            client.own_variables["TENURE_ENDPOINTS"] = f"https://{NAME}:7600"
     return Way(f"{NAME}:7601", await _balancer(site, reads_http=True), TRUST)
 
 

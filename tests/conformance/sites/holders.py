@@ -10,6 +10,7 @@ from scene import Call, Driver
 from .machines import Machine
 
 COMMAND_LINE = "tenure-lock"
+NATIVE_CLIENTS = ("rust", COMMAND_LINE)
 TTL_MS = 30_000
 
 

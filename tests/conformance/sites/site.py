@@ -25,10 +25,12 @@ class Client:
 
     def __init__(self, name: str, machine: Machine, site: "Site") -> None:
         self.name, self.machine, self._site = name, machine, site
+        self.own_variables: dict[str, str] = {}
         self._fence = 0
 
     async def start(self, **variables: str) -> None:
         """Starts a new program."""
+        variables |= self.own_variables
         if self.name == COMMAND_LINE:
             self.holder = await CommandLine.start(self.machine, variables)
         else:

@@ -1,0 +1,67 @@
+"""`tenure lock` and the Rust client, where a firewall drops the packets of all ports but one."""
+
+import re
+from pathlib import Path
+
+from api import until
+from proxies import MANUAL
+
+from .balancer import CERTIFICATE, TRUST, make_certificate
+from .machines import Machine
+from .servers import CA, NAME
+from .site import Client, Site
+
+
+async def _run(machine: Machine, line: str) -> str:
+    program = await machine.start(*line.split(), variables={})
+    said = await program.output.read()
+    await program.succeeds()
+    return said.decode()
+
+
+async def _drop_answers(site: Site, machine: Machine, ports: str) -> None:
+    for client in site.clients:
+        await _run(machine, f"ip rule add to {client.machine.address} sport {ports} blackhole")
+
+
+async def _ports(client: Client) -> set[int]:
+    rows = await _run(client.machine, "ss -Htn state established")
+    return {int(row.rpartition(":")[2]) for row in rows.splitlines()}
+
+
+async def _lock_through(site: Site, address: str, port: int, **variables: str) -> None:
+    async def uses_the_port(client: Client) -> None:
+        async def look() -> bool:
+            return await _ports(client) == {port}
+
+        await until(look)
+
+    await site.lock(address, **variables)
+    await site.each(uses_the_port)
+    await site.each(Client.finish)
+
+
+async def one_open_port_is_enough(site: Site) -> None:
+    await site.servers.start(1)
+    [server] = site.servers.working
+    for address in (server.http, f"https://{server.name}:7600"):
+        await _lock_through(site, address, 7601)
+    await _drop_answers(site, server.machine, "7601")
+    for address in (server.http, f"https://{server.name}:7600"):
+        await _lock_through(site, address, 7600)
+
+    await _drop_answers(site, server.machine, "7600")
+    ingress = await Machine.add(100)
+    site.names.names[NAME] = [ingress]
+    for ports in ("1-442", "444-65534"):
+        await _drop_answers(site, ingress, ports)
+    await make_certificate()
+    [section] = re.findall("```haproxy\n(.*?)```", MANUAL.read_text(), re.S)
+    section = re.sub(r"10\.0\.0\.\d:7600", server.http, section)
+    section = section.replace("/etc/haproxy/locks.pem", CERTIFICATE)
+    section = section.replace("/etc/haproxy/tenure-ca.crt", str(CA))
+    file = Path("/run/ingress.cfg")
+    file.write_text(f"global\n maxconn 200\ndefaults\n mode http\n{section}")
+    site.logged.append(("ingress", await ingress.start("haproxy", "-db", "-f", file, variables={})))
+    await until(lambda: ingress.listens_at(443))
+    await _lock_through(site, f"https://{NAME}", 443, **TRUST)
