@@ -16,6 +16,8 @@ pub(super) const LONG_LEASE: Lifetime = Lifetime::Lease {
 };
 pub(super) const SEARCH_HASH: u64 = 1;
 const COUNT_MAX: usize = 3;
+/// With a tiny budget for reads, a server finishes three searches a second. More would pile up beyond the end of a run.
+const OPEN_SEARCHES_MAX: usize = 2;
 
 impl Op {
     /// Every other attempt of a claim for a pool lacks a candidate, as if it followed a new search.
@@ -63,6 +65,13 @@ impl Client {
     }
 
     fn search_pool(&mut self, scene: &mut ClientContext<'_>) {
+        let searches = self
+            .ops
+            .values()
+            .filter(|it| matches!(it.request.ask, ClientRequest::Read(Query::Pool(_))));
+        if searches.count() >= OPEN_SEARCHES_MAX {
+            return;
+        }
         let labels = Selector::parse(&format!(r#"{POOL_LABEL} = "phone""#));
         let search = PoolSearch {
             labels: Some(labels.expect("this is a selector")),
