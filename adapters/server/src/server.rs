@@ -130,7 +130,6 @@ impl Server {
         let finder = mesh.discovery_handle();
         let clients = listening.clients;
         let tunnels = serve_native_clients(clients, &published, &sender, for_natives, &security);
-        spawn_members_file_writer(settings, &published);
 
         let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();
         let (registry, metrics) = build_metrics(&sender, &listening.operator_certs);
@@ -236,11 +235,7 @@ fn stop_when_superseded(node: NodeSender) -> oneshot::Sender<Superseded> {
     sender
 }
 
-fn spawn_members_file_writer(settings: &Settings, config: &PublishedConfig) {
-    let writer = members_file::persist_config_changes(settings.data.clone(), config.clone());
-    drop(spawn(writer));
-}
-
+/// Publishes each configuration to the other tasks, and to the file of the members.
 fn publish_config(
     config: &Config,
     stored_level: Level,
@@ -248,6 +243,8 @@ fn publish_config(
 ) -> (Publisher, PublishedConfig) {
     let (publisher, published) = tenure_host::config_channel(config.clone());
     publisher.set_stored_level(stored_level);
+    let writer = members_file::persist_config_changes(settings.data.clone(), published.clone());
+    drop(spawn(writer));
     (publisher, published.with_dev(settings.is_dev))
 }
 
