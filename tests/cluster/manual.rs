@@ -383,6 +383,7 @@ fn locks_and_pools(shell: &mut Shell) -> Vec<String> {
         "label gpu/2",
         "label gpu/1 memory",
         "taint gpu/1",
+        "locks.example TENURE_API_KEY=tnr_5f0c",
     ];
     let ran = blocks.map(|with| shell.run_block(with));
     shell.run("tenure history gpu/2 --user ann | grep released", "");
