@@ -81,7 +81,7 @@ fn wait_for_line(process: &Process, text: &str) {
 /// The first block of the manual's section in this language.
 fn example(language: &str) -> &'static str {
     static PAGE: LazyLock<String> = LazyLock::new(|| read_page("operate/webhook.md"));
-    let section = PAGE.split("## Notify a load balancer").nth(1);
+    let section = PAGE.split("# Notify a load balancer").nth(1);
     let block = section.and_then(|text| text.split(&format!("```{language}\n")).nth(1));
     let block = block.and_then(|text| text.split("```").next());
     block.expect("the manual has it")
