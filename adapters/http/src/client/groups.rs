@@ -75,7 +75,9 @@ impl Connection {
     /// Sends a message in the form that the server takes.
     async fn exchange(&mut self, message: &Bytes) -> io::Result<Download> {
         let mut answer = self.send(message).await?;
-        if answer.status() != StatusCode::UNSUPPORTED_MEDIA_TYPE || self.needs_hex {
+        // Version 0.2 takes a body for invalid JSON if the cluster's ID happens to begin with `{`.
+        let refusals = [StatusCode::UNSUPPORTED_MEDIA_TYPE, StatusCode::BAD_REQUEST];
+        if !refusals.contains(&answer.0.status()) || self.needs_hex {
             return Ok(answer);
         }
         answer.read_to_end().await?;
@@ -214,5 +216,39 @@ impl Network for GroupNetwork {
 
     fn report(&self, status: String) {
         (self.report)(status);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Connection, Dialer, spawn};
+    use bytes::BytesMut;
+    use tenure_rt::block_on;
+    use tenure_rt::net::Listener;
+
+    async fn refuse_binary(listener: Listener, refusal: u16) {
+        let mut stream = listener.accept().await.0.handshake().await.unwrap();
+        for (body, status) in [("{x", refusal), ("message=7b78", 200)] {
+            let mut request = BytesMut::new();
+            while !request.ends_with(body.as_bytes()) {
+                assert_ne!(stream.read(&mut request).await.unwrap(), 0);
+            }
+            let answer = format!("HTTP/1.1 {status} \r\nContent-Length: 0\r\n\r\n");
+            stream.write_all(&mut answer.as_str().into()).await.unwrap();
+        }
+    }
+
+    #[test]
+    fn either_refusal_of_version_0_2_leads_to_hex_digits() {
+        for refusal in [400, 415] {
+            let status = block_on(async {
+                let listener = Listener::bind(([127, 0, 0, 1], 0).into()).await.unwrap();
+                let address = listener.local_addr().unwrap().to_string();
+                drop(spawn(refuse_binary(listener, refusal)));
+                let mut connection = Connection::open(&Dialer::PLAIN, &address).await.unwrap();
+                connection.exchange(&"{x".into()).await.unwrap().status()
+            });
+            assert_eq!(status.unwrap(), 200);
+        }
     }
 }
