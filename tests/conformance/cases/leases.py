@@ -7,7 +7,7 @@ import time
 
 from scene import LONG, Refused, Scene, refused, safe
 
-from .rules import case, http_only, lengthy, loss_of, slow, stops_first, timed
+from .rules import case, http_only, lengthy, loss_of, slow, stops_first, timed, tls_only
 
 DAY = 86_400_000
 
@@ -72,6 +72,15 @@ async def renewals_keep_a_lock_when_answers_become_slow(s: Scene) -> None:
     safe(view["holders"], "it is held after its end")
     with contextlib.suppress(Refused):  # a slow TLS handshake may outlast the lease
         await lock.then("release")
+
+
+@lengthy
+@slow
+@http_only
+@tls_only
+async def a_measurement_does_not_take_the_connection_of_slow_renewals(s: Scene) -> None:
+    s.short = 15_000  # so that the first measurement falls into the lease
+    await renewals_keep_a_lock_when_answers_become_slow(s)
 
 
 @timed

@@ -89,7 +89,11 @@ func (t *Transport) measure() {
 	t.compare(servers, timings)
 }
 
-func (t *Transport) timeChecks(s *server) timing {
+// timeChecks uses a connection of its own, because a renewal may need the idle one.
+func (t *Transport) timeChecks(measured *server) timing {
+	s := &server{host: measured.host, ip: measured.ip}
+	s.httpPort.Store(measured.httpPort.Load())
+	defer s.close()
 	best := timing{roundTrip: Forever}
 	for n := 0; n < checksPerServer && s.ip != ""; n++ {
 		began := time.Now()

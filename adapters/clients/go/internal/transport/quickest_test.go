@@ -51,4 +51,5 @@ func TestOnlyAReadyServerHasATiming(t *testing.T) {
 	c := newClient(t, settings.Arguments{URLs: []string{memberOf(t, "Home").URL, starting.URL}, APIKey: "tnr_1"}, Options{})
 	Equal(t, c.timeChecks(c.configured()[0]).group, "Home")
 	Equal(t, c.timeChecks(c.configured()[1]).group, "")
+	Equal(t, c.configured()[0].pool == nil, true)
 }

@@ -6,6 +6,7 @@ import static tenure.internal.cluster.LearnedGroup.CHECK_TIMEOUT;
 import java.util.List;
 import tenure.internal.base.Time;
 import tenure.internal.cluster.Preference.Timing;
+import tenure.internal.http.Endpoint;
 import tenure.internal.http.Message;
 import tenure.internal.http.Response;
 
@@ -25,13 +26,25 @@ record Measurement(Context context) {
     }
 
     private Timing time(Server server) {
+        if (!server.isResolved()) {
+            return new Timing(server, "", FOREVER);
+        }
+        Endpoint endpoint = server.endpoint().withOwnConnections(); // a renewal may need the idle one
+        try {
+            return time(server, endpoint);
+        } finally {
+            endpoint.close();
+        }
+    }
+
+    private Timing time(Server server, Endpoint endpoint) {
         Message withoutKey = Message.readinessCheck(context.settings().apiKey(), false);
         Timing failed = new Timing(server, "", FOREVER);
         Timing best = failed;
-        for (int check = 0; check < CHECKS && server.isResolved(); check++) {
+        for (int check = 0; check < CHECKS; check++) {
             long began = Time.now();
             Response response =
-                context.network().send(server.endpoint(), withoutKey, CHECK_TIMEOUT).exceptionally(it -> null).join();
+                context.network().send(endpoint, withoutKey, CHECK_TIMEOUT).exceptionally(it -> null).join();
             if (response == null || response.status() != 200) {
                 return failed;
             }

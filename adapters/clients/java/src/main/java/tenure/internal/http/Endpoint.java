@@ -55,6 +55,13 @@ public final class Endpoint {
         needsNameInUrl = proxy.isEmpty() && Route.needsNameInUrl(address);
     }
 
+    /** The same server, with connections of its own. */
+    public Endpoint withOwnConnections() {
+        Endpoint copy = new Endpoint(address, proxy, ip, trust, threads);
+        copy.httpPort = httpPort;
+        return copy;
+    }
+
     /** Gives later requests new connections: the idle ones may be broken too, and a balancer chooses only once. */
     public void reconnect() {
         pools.values().forEach(ConnectionPool::retire);
