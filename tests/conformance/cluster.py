@@ -15,18 +15,28 @@ from api import Api, Json, unchecked_tls, until
 from program import ENVIRONMENT, output_of
 
 _taken: set[int] = set()
+_spare: list[int] = []
 
 
 def free_port() -> int:
     """The first of 30 free ports, below those that the system gives away."""
-    while True:
-        first = random.randrange(10_020, 19_980, 30)
+    blocks = range(10_020, 19_980, 30)
+    for first in random.sample(blocks, len(blocks)):
         with contextlib.suppress(OSError), contextlib.ExitStack() as sockets:
             for port in range(first, first + 30):
                 sockets.enter_context(socket.socket()).bind(("127.0.0.1", port))
             if first not in _taken:
                 _taken.add(first)
                 return first
+    raise RuntimeError("the cases have used up all blocks of ports")
+
+
+def single_free_port() -> int:
+    """One port of such a block. Its neighbours stay free, since clients may try them."""
+    if not _spare:
+        first = free_port()
+        _spare.extend(range(first + 1, first + 30, 3))
+    return _spare.pop()
 
 
 class Cluster(Api):

@@ -4,7 +4,7 @@ import base64
 import re
 from dataclasses import dataclass, replace
 
-from cluster import free_port
+from cluster import single_free_port
 from network import Network
 from proxies import HOST, Daemon, path_of
 from scene import Driver, Scene
@@ -43,7 +43,7 @@ class ForwardProxy:
     @classmethod
     async def start(cls, s: Scene, *ports: int) -> "ForwardProxy":
         """It resolves `HOST`, and answers 403 for all but these ports."""
-        file, port = s.folder() / "tinyproxy.conf", free_port()
+        file, port = s.folder() / "tinyproxy.conf", single_free_port()
         lines = ["Listen 127.0.0.1", f"Port {port}", f"BasicAuth {USER} {PASSWORD}"]
         lines += ["Timeout 600", "LogLevel Critical", *(f"ConnectPort {each}" for each in ports)]
         file.write_text("\n".join(lines) + "\n")

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from api import until
-from cluster import free_port
+from cluster import single_free_port
 from network import Network
 from program import Program, output_of
 from scene import Client, Scene
@@ -122,7 +122,7 @@ class _Setup:
         certificate = certificate or await Certificate.make(s)
         (folder / "locks.pem").write_text(certificate.with_key())
         network = await s.network()
-        return cls(folder, free_port(), network, certificate)
+        return cls(folder, single_free_port(), network, certificate)
 
     def of_manual(self, program: str) -> str:
         """The manual's configuration, with these files and addresses."""
