@@ -12,6 +12,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::time::Duration;
 use tenure_core::base::ids::TraceId;
 use tenure_rt::net::{Dialer, Ingress, Stream};
@@ -185,7 +186,7 @@ async fn connect_first_reachable<'a>(
 ) -> io::Result<Connection<'a>> {
     let mut last = io::Error::from(io::ErrorKind::NotFound);
     for address in addresses {
-        match Box::pin(dialer.dial_http(address, CONNECT_TIMEOUT)).await {
+        match erase_type(dialer.dial_http(address, CONNECT_TIMEOUT)).await {
             Ok((stream, ingress)) => {
                 return Ok(Connection {
                     stream,
@@ -197,6 +198,13 @@ async fn connect_first_reachable<'a>(
         }
     }
     Err(last)
+}
+
+/// A dial is deeply nested. Inside a handler, its type would exceed the compiler's recursion limit.
+fn erase_type<'a, T>(
+    dial: impl Future<Output = T> + Send + 'a,
+) -> Pin<Box<dyn Future<Output = T> + Send + 'a>> {
+    Box::pin(dial)
 }
 
 /// A connection for one request.

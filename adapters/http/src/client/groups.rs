@@ -1,6 +1,6 @@
 //! Carries the requests of [`tenure_core::groups`] over HTTP/1.1 connections that stay open.
 
-use super::{ANSWER_BYTES_MAX, BINARY, Download, HttpRequest, to_io_error};
+use super::{ANSWER_BYTES_MAX, BINARY, Download, HttpRequest, erase_type, to_io_error};
 use crate::hex::to_hex;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST};
@@ -44,7 +44,7 @@ struct Connection {
 
 impl Connection {
     async fn open(dialer: &Dialer, http: &str) -> io::Result<Self> {
-        let stream = dialer.dial(http, CONNECT_TIMEOUT).await?;
+        let stream = erase_type(dialer.dial(http, CONNECT_TIMEOUT)).await?;
         let handshake = http1::handshake(TokioIo::new(stream)).await;
         let (sender, connection) = handshake.map_err(to_io_error)?;
         // The task ends when the sender is dropped. The answers report its errors.
