@@ -383,6 +383,7 @@ impl Machine {
             } else if self.is_late_claim_retry(&request.outcome, command) {
                 return Answer::Refused(Refusal::Outdated);
             } else {
+                self.requests.set_token_unissued(at, false);
                 self.on_granted_claim_retried(RequestSource::Key(at), command);
                 let outcome = self.requests.at(at).outcome.clone();
                 self.record_waiter_presence(Some(&outcome), (command, true), events);

@@ -351,6 +351,9 @@ impl Machine {
             ticket.keyed_request(),
             ticket.requests_to_answer(),
         );
+        if let Some(request) = request.filter(|_| ticket.is_detached()) {
+            self.requests.set_token_unissued(request, true);
+        }
         self.history.set_served_claim_start(Some(ticket.since));
         let grant = match ticket.action {
             TicketAction::Convert(old) => self.upgrade_grant(old, &claimed, request, events),

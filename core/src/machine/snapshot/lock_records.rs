@@ -153,6 +153,9 @@ impl SnapshotRecord for KeyedRequest {
         to.u64(self.hash);
         to.stamp(self.forget_at);
         pools::write_booking_name(to, self.booking.as_deref());
+        if self.is_token_unissued {
+            to.u8(pools::TOKEN_UNISSUED);
+        }
         self.outcome.write_to(to);
     }
 
@@ -164,6 +167,7 @@ impl SnapshotRecord for KeyedRequest {
             hash: from.u64()?,
             forget_at: from.stamp()?,
             booking: pools::read_booking_name(from, zone)?,
+            is_token_unissued: from.skip_marker(pools::TOKEN_UNISSUED, pools::SINCE)?,
             outcome: RequestOutcome::read_from(from)?,
         })
     }

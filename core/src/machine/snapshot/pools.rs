@@ -18,11 +18,12 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use bytes::Bytes;
 
-const SINCE: u16 = 16;
+pub(super) const SINCE: u16 = 16;
 /// These stand before the lifetime of a ticket, the outcome of a request, or the flags of a pass.
 const WITH_POOL: u8 = 30;
 const WITH_BOOKING: u8 = 31;
 const REMOVED_USER: u8 = 32;
+pub(super) const TOKEN_UNISSUED: u8 = 33;
 
 pub(super) fn write_pool_terms(to: &mut StateWriter<'_>, terms: Option<&PoolTerms>) {
     let Some(PoolTerms {

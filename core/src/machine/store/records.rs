@@ -360,6 +360,8 @@ pub(in crate::machine) struct KeyedRequest {
     pub(in crate::machine) forget_at: ClusterTime,
     /// Set if this is the last detached claim of its owner for its target.
     pub(in crate::machine) booking: Option<Box<BookingName>>,
+    /// Its grant began after a detached wait, and no retry has got the token.
+    pub(in crate::machine) is_token_unissued: bool,
 }
 
 /// What a retry is answered from.

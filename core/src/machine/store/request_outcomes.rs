@@ -53,6 +53,7 @@ impl RequestOutcomes {
             outcome: RequestOutcome::Undecided,
             forget_at: ClusterTime::MAX,
             booking: None,
+            is_token_unissued: false,
         })
     }
 
@@ -77,6 +78,10 @@ impl RequestOutcomes {
             self.table.at_mut(earlier).booking = None;
         }
         self.table.at_mut(at).booking = Some(name.into());
+    }
+
+    pub(crate) fn set_token_unissued(&mut self, at: Ref<KeyedRequest>, is_unissued: bool) {
+        self.table.at_mut(at).is_token_unissued = is_unissued;
     }
 
     pub(crate) fn outcome_mut(&mut self, at: Ref<KeyedRequest>) -> &mut RequestOutcome {

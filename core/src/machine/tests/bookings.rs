@@ -222,3 +222,23 @@ fn its_start_is_unknown_while_a_job_keeps_its_device_idle() {
         .unwrap();
     assert_eq!(view.earliest_start_ms, None);
 }
+
+#[test]
+fn it_needs_the_old_token_key_only_if_a_client_has_got_its_token() {
+    let old_tokens = |world: &World| {
+        let machine = &world.machine;
+        let mut count = crate::machine::OldTokenCount::new((machine.applied(), machine.stamp()));
+        core::iter::repeat_with(|| count.resume(machine))
+            .flatten()
+            .next()
+    };
+    with_waiting_booking(|world, release, is_for_pool| {
+        only_grant(&world.settle_after(release));
+        assert_eq!(old_tokens(world), Some(0));
+        world.granted(key(1), booking(is_for_pool));
+        assert_eq!(old_tokens(world), Some(1), "a retry gets the token");
+        world.settle_after(cancel(is_for_pool));
+        world.granted(key(2), booking(is_for_pool));
+        assert_eq!(old_tokens(world), Some(1), "the lock was free");
+    });
+}

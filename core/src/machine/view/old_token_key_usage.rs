@@ -14,7 +14,7 @@ const EXAMPLES_MAX: usize = 5;
 const SLICE_SLOTS: usize = if cfg!(test) { 1 } else { 8 << 10 };
 
 /// A count of the grants and sessions that began at or before a position of the log, and have not
-/// ended. It may include some that end while it runs.
+/// ended. It may include some that end while it runs. A booking whose token no client has got does not count.
 #[derive(Debug)]
 pub struct OldTokenCount {
     cutoff: (Slot, ClusterTime),
@@ -53,6 +53,12 @@ impl OldTokenCount {
         let grants = grants.filter(|(_, it)| it.since <= stamp && machine.is_grant_alive(it));
         self.count += sessions.count();
         for (_, grant) in grants {
+            if grant
+                .request
+                .is_some_and(|at| machine.requests.at(at).is_token_unissued)
+            {
+                continue;
+            }
             self.count += 1;
             if self.examples.len() < EXAMPLES_MAX
                 && let Some(key) = machine.visible_grant_lock_keys(grant).next()
