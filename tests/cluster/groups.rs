@@ -29,6 +29,7 @@ mod machines;
 mod moves;
 mod restores;
 mod slow_clients;
+mod token_key;
 mod trust;
 mod upgrades;
 mod zone_removal;

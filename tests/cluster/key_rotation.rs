@@ -326,3 +326,57 @@ fn no_earlier_file_brings_a_dropped_key_back() {
     let leads = |line: &str| line.contains("this server leads").then_some(());
     cluster.serve(1).wait_for_line(PATIENCE, "its start", leads);
 }
+
+#[test]
+fn one_command_rotates_under_load_and_waits_for_users_and_for_locks_with_tokens() {
+    let cluster = Cluster::start(SERVERS);
+    let file = cluster.path("new.key").display().to_string();
+    let rotate = |code, expected: &str| {
+        let output = cluster.run_as_operator(&["token-key", "--rotate", &file]);
+        let printed = output_text(&output);
+        assert!(
+            output.status.code() == Some(code) && printed.contains(expected),
+            "{printed}"
+        );
+    };
+    let run = |line: &str| cluster.api_key(&Vec::from_iter(line.split(' ')));
+    run("acquire staging --ttl 1d --owner bob");
+    assert_eq!(run("acquire staging --ttl 1d --owner cid --when-free"), "");
+    run("release staging --owner bob");
+    let old = cluster.api_key(&["user", "add", "ann", "--allow", "lock *"]);
+    let holder = cluster.hold("first", &old);
+    let load = Load::start(&cluster, &old);
+    load.wait_for_progress();
+    rotate(1, "these users need new API keys: ann");
+    let saved = std::fs::read(&file).expect("it is there");
+    let new = run("user key ann");
+    load.use_key(&new);
+    rotate(1, "such as first in zone default\n");
+    cluster.release("first", holder);
+    let holder = cluster.hold("second", &new);
+    rotate(0, "is finished");
+    load.wait_for_progress();
+    cluster.release("second", holder);
+    load.end();
+    rotate(0, "Nothing changed");
+    assert_eq!(std::fs::read(cluster.key()).expect("it is there"), saved);
+    run("renew staging --owner cid");
+}
+
+#[test]
+fn lose_locks_ends_a_rotation_only_if_users_and_root_have_the_new_key() {
+    let cluster = Cluster::start(1);
+    let copy = tempfile::tempdir().expect("there is room");
+    std::fs::copy(cluster.key(), copy.path().join("token.key")).expect("there is room");
+    cluster.api_key(&["user", "add", "ann", "--admin"]);
+    cluster.api_key(&["acquire", "staging", "--ttl", "1d"]);
+    let file = cluster.path("new.key").display().to_string();
+    let rotate = ["token-key", "--rotate", &file, "--lose-locks"];
+    for _ in 0..2 {
+        assert!(output_text(&cluster.run_as_operator(&rotate)).contains("new API keys: ann"));
+    }
+    cluster.api_key(&["user", "key", "ann"]);
+    let refusal = output_text(&cluster.run_with_key_in(copy.path(), &rotate));
+    assert!(refusal.contains("only the old token key"), "{refusal}");
+    assert!(cluster.run_as_operator(&rotate).status.success());
+}

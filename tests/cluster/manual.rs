@@ -212,10 +212,6 @@ impl Shell {
             self.set("--expect 4711", &format!("--expect {change}"));
         }
         let output = self.run(line, next);
-        if line.starts_with("tenure token-key --swap ") {
-            let wait = "tenure doctor --root data | grep 'give users with old API keys new ones'";
-            self.run(wait, "");
-        }
         if line.starts_with("tenure user add ") {
             self.set("tnr_5f0c…_20cd…", output.trim());
         }
@@ -339,13 +335,11 @@ fn loopback_keys(shell: &mut Shell) -> Vec<String> {
 fn rotation(shell: &mut Shell) -> Vec<String> {
     shell.serve("tenure serve --bootstrap --listen 10.0.0.1:7600 --data data");
     shell.run("tenure user add ci --allow 'lock deploy/*' --root data", "");
-    let steps = [
-        "tenure token-key --add",
-        "tenure token-key --swap",
-        "tenure user key ci",
-        "tenure token-key --drop",
-    ];
-    steps.map(|with| shell.run_block(with)).into()
+    let ran = ["token-key --rotate new-token.key", "tenure user key ci"]
+        .map(|with| shell.run_block(with));
+    shell.run("tenure token-key --rotate new-token.key --root data", "");
+    shell.run("cmp new-token.key data/token.key", "");
+    ran.into()
 }
 
 /// A lock survives the move of its zone.

@@ -43,6 +43,7 @@ mod sharing;
 mod sockets;
 mod test_server;
 mod tls;
+mod token_key;
 mod trace;
 mod ui;
 mod users;

@@ -16,6 +16,7 @@ use std::net::SocketAddr;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::base::hash::hash64;
 use tenure_core::base::token::from_hex;
 use tenure_core::base::value_parsers::{self, trim_pasted_value};
 use tenure_core::node::{SecondKeyRole, Secrets};
@@ -30,6 +31,7 @@ pub use dropped_keys::check_not_dropped;
 mod dropped_keys;
 pub(crate) mod live_rotation;
 pub(crate) mod peer_comparison;
+mod requested_stage;
 
 /// How long another server may take to report the ID of its key.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -182,6 +184,26 @@ pub fn generate(path: &Path) -> Result<Secrets, TokenKeyError> {
     Ok(made)
 }
 
+/// Creates a key that replaces the one with this ID. It has 224 random bits, and a hash of the ID. So the file
+/// of an interrupted rotation differs from that of an earlier one, and from the key of another cluster.
+///
+/// # Errors
+///
+/// The system has no random numbers.
+pub fn generate_successor(old_key_id: &str) -> io::Result<Secrets> {
+    Ok(mark_as_successor(random_key()?, old_key_id))
+}
+
+/// Whether [`generate_successor`] has created these secrets for this ID.
+pub fn is_successor(secrets: &Secrets, old_key_id: &str) -> bool {
+    *secrets == mark_as_successor(secrets.token_key(), old_key_id)
+}
+
+fn mark_as_successor(mut key: [u8; 32], old_key_id: &str) -> Secrets {
+    key[28..].copy_from_slice(&hash64(old_key_id.as_bytes()).to_le_bytes()[..4]);
+    Secrets::new(key)
+}
+
 fn random_key() -> io::Result<[u8; 32]> {
     let mut key = [0; 32];
     getrandom::fill(&mut key)?;
@@ -208,14 +230,14 @@ fn store_atomically(path: &Path, secrets: &Secrets) -> io::Result<()> {
 /// # Errors
 ///
 /// The file exists already, or cannot be written.
-pub(crate) fn store_key(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
+pub fn store_key(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyError> {
     let folder = path.parent().map_or(Ok(()), create_private_folder);
     let stored = folder.and_then(|()| store_atomically(path, secrets));
     stored.map_err(io_error(path))
 }
 
 /// The content of a file with these secrets.
-pub(crate) fn to_file_text(secrets: &Secrets) -> String {
+pub fn to_file_text(secrets: &Secrets) -> String {
     let second = match secrets.second_key_role() {
         None => "",
         Some(SecondKeyRole::New) => " new",
@@ -243,7 +265,11 @@ fn sync_folder(path: &Path) -> io::Result<()> {
 }
 
 /// Reads an existing file.
-pub(crate) fn read(path: &Path) -> Result<Secrets, TokenKeyError> {
+///
+/// # Errors
+///
+/// It is unreadable, or has no token key.
+pub fn read(path: &Path) -> Result<Secrets, TokenKeyError> {
     let text = read_secret_file(path).map_err(io_error(path))?;
     parse(&text).map_err(|wrong| TokenKeyError::Malformed(path.to_owned(), wrong))
 }
@@ -363,7 +389,14 @@ fn replace_file(path: &Path, secrets: &Secrets) -> io::Result<()> {
     let path = &path.canonicalize()?;
     let (before, unfinished) = (fs::metadata(path)?, temp_path(path)?);
     let written = write_new_file(&unfinished, secrets)
-        .and_then(|()| chown(&unfinished, Some(before.uid()), Some(before.gid())))
+        .and_then(|()| fs::metadata(&unfinished))
+        // The systemd unit forbids this call, even if it changes nothing.
+        .and_then(
+            |new| match new.uid() == before.uid() && new.gid() == before.gid() {
+                true => Ok(()),
+                false => chown(&unfinished, Some(before.uid()), Some(before.gid())),
+            },
+        )
         // With a list, the group's bits are its mask. Without the list they would be the group's.
         .and_then(|()| copy_acl(path, &unfinished))
         .and_then(|()| fs::set_permissions(&unfinished, before.permissions()))

@@ -1,10 +1,11 @@
 //! The data that is derived from the token key. It changes when the key is rotated.
 
 use crate::response::receipt::ReceiptSigner;
+use crate::state::rotation_stage::{RotationStage, StageRequest};
 use std::sync::Arc;
 use tenure_core::config::ApiKeyRecord;
 use tenure_core::node::{SecondKeyRole, Secrets};
-use tenure_rt::sync::watch;
+use tenure_rt::sync::{mpsc, watch};
 
 /// Data of a cluster with TLS.
 #[derive(Clone)]
@@ -68,8 +69,8 @@ impl Keyring {
     /// The last step of a rotation of the token key, if there is one.
     pub(crate) fn last_rotation_step(&self) -> Option<&'static str> {
         self.second_key_role.map(|second| match second {
-            SecondKeyRole::New => "added",
-            SecondKeyRole::Old => "swapped",
+            SecondKeyRole::New => RotationStage::Added.name(),
+            SecondKeyRole::Old => RotationStage::Swapped.name(),
         })
     }
 
@@ -102,18 +103,32 @@ pub fn token_key_ids(secrets: &Secrets) -> String {
 
 /// The current [`Keyring`], which each request reads anew.
 #[derive(Clone)]
-pub struct SharedKeyring(pub watch::Receiver<Keyring>);
+pub struct SharedKeyring {
+    current: watch::Receiver<Keyring>,
+    requests: mpsc::Sender<StageRequest>,
+}
 
 impl SharedKeyring {
-    pub(crate) fn current(&self) -> Keyring {
-        self.0.borrow().clone()
+    /// Follows `current`. The second result gets the requests to change it.
+    pub fn new(current: watch::Receiver<Keyring>) -> (Self, mpsc::Receiver<StageRequest>) {
+        let (requests, receiver) = mpsc::channel(1);
+        (Self { current, requests }, receiver)
+    }
+
+    /// The data of the keys in use.
+    pub fn current(&self) -> Keyring {
+        self.current.borrow().clone()
+    }
+
+    pub(crate) async fn request_stage(&self, request: StageRequest) {
+        drop(self.requests.send(request).await); // a failure closes the channel of the reply
     }
 }
 
 impl From<Keyring> for SharedKeyring {
     /// Data that never changes.
     fn from(only: Keyring) -> Self {
-        Self(watch::channel(only).1)
+        Self::new(watch::channel(only).1).0
     }
 }
 

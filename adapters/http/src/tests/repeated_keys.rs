@@ -52,8 +52,9 @@ const CASES: &[&str] = &[
     "POST sessions; * POST sessions/<session>:kill?hard=true&reason=x; POST sessions",
 ];
 
-/// Operations that change nothing for good, or that only servers call with a proof of their own.
-const WITHOUT_KEY: [&str; 6] = [
+/// Operations that change nothing for good, that name the state which they change, or that only servers call with a proof of their own.
+const WITHOUT_KEY: [&str; 7] = [
+    "rotateTokenKey",
     "confirmSnapshot",
     "verifyLock",
     "keepSessionAlive",

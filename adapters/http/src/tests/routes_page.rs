@@ -26,7 +26,10 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Events and history", &["events", "history"]),
     ("Users", &["me", "users"]),
     ("Zones and settings", &["config", "zones"]),
-    ("Servers", &["cluster", "servers", "server", "snapshot"]),
+    (
+        "Servers",
+        &["cluster", "servers", "server", "snapshot", "token-key"],
+    ),
     ("Members", &["members"]),
     ("Groups", &["groups"]),
     ("Monitoring", &["healthz", "readyz", "metrics"]),
@@ -273,9 +276,10 @@ fn the_page_of_routes_is_up_to_date() {
 
 #[test]
 fn every_route_has_its_example() {
-    // These do not answer with JSON, or need a second group of servers.
+    // These do not answer with JSON, or need a second group of servers or the certificate of `--root`.
     let exempt = [
         "copyHistory",
+        "rotateTokenKey",
         "saveSnapshot",
         "setGroupAddress",
         "syncGroup",

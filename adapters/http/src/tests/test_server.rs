@@ -254,7 +254,7 @@ impl World {
                 Dialer::PLAIN,
                 &tenure_rt::connection_limit::ConnectionLimit::for_one_protocol(100),
             ),
-            keyring: keyring(&Secrets::new([7; 32]), None),
+            keyring: super::token_key::accept_all_stages(&keyring(&Secrets::new([7; 32]), None)),
             operator_certs: OperatorCerts::default(),
             metrics: HttpMetrics::new(registry),
             trace_ids: TraceIdGenerator::default(),
@@ -297,7 +297,12 @@ impl World {
 
     /// Sends a request, and does not read the body of the answer yet.
     pub(super) async fn begin(&self, request: Request<Body>) -> Response {
-        self.router.clone().serve(request, Source::default()).await
+        // Only this route refuses a local program.
+        let source = match request.uri().path() {
+            "/v1/token-key" => Source::new(super::token_key::root().identity, None),
+            _ => Source::default(),
+        };
+        self.router.clone().serve(request, source).await
     }
 
     pub(super) async fn send(&self, request: Request<Body>) -> TestResponse {

@@ -49,7 +49,7 @@ impl Server {
         };
         let keyring = Keyring::new(&secrets, named, Some(cluster));
         let (keyring, read) = watch::channel(keyring);
-        served.keyring = SharedKeyring(read);
+        served.keyring = SharedKeyring::new(read).0;
         served.config = world.config.clone();
         drop(spawn(serve(listener.with_tls(Some(acceptor)), served)));
         let dialer = |me| Dialer::with(Connector::new(authority.signing_id(), me), OnLoopback::Tls);

@@ -334,6 +334,7 @@ fn allowed(operation: &str) -> [bool; 4] {
         // Only a client with the cluster's secret may let a server in.
         "addMember" | "replaceMember" | "approveMember" | "inviteMember" | "inviteGroup"
         | "syncGroup" => [false; 4],
+        "rotateTokenKey" => [false; 4],
         other => panic!("add the right that {other} needs here"),
     }
 }

@@ -6,6 +6,7 @@ use crate::settings::Settings;
 use crate::token_key;
 use crate::token_key::dropped_keys::record_keys_in_use;
 use crate::token_key::peer_comparison::{fetch_peer_key_ids, has_common_key};
+use crate::token_key::requested_stage;
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_core::base::ids::{TraceId, ZoneId};
@@ -15,9 +16,9 @@ use tenure_core::node::output::Reply;
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_host::{LogInstant, NodeSender, PublishedConfig, Replies, Stopped};
-use tenure_http::{Keyring, SharedKeyring};
-use tenure_rt::sync::{oneshot, watch};
-use tenure_rt::{clock, run_blocking};
+use tenure_http::{Keyring, RotationStage, SharedKeyring, StageRequest};
+use tenure_rt::sync::{mpsc, oneshot, watch};
+use tenure_rt::{clock, run_blocking, select};
 
 /// The token keys that this server uses, and everything that depends on them.
 pub(crate) struct KeyRotation {
@@ -28,6 +29,7 @@ pub(crate) struct KeyRotation {
     config: PublishedConfig,
     sender: NodeSender,
     keyring: watch::Sender<Keyring>,
+    requests: mpsc::Receiver<StageRequest>,
     poll_interval: Duration,
     /// The content of the file when it was last read.
     last_read: Option<Secrets>,
@@ -50,6 +52,7 @@ impl KeyRotation {
         sender: &NodeSender,
     ) -> (Self, SharedKeyring) {
         let (keyring, keyrings) = watch::channel(security.build_keyring(secrets, false));
+        let (shared, requests) = SharedKeyring::new(keyrings);
         let rotation = Self {
             file: settings.token_key.path().to_owned(),
             data: settings.data.clone(),
@@ -58,6 +61,7 @@ impl KeyRotation {
             config: config.clone(),
             sender: sender.clone(),
             keyring,
+            requests,
             poll_interval: settings.poll_interval,
             last_read: None,
             all_sign: false,
@@ -65,16 +69,46 @@ impl KeyRotation {
             is_agreed: false,
             last_problem: String::new(),
         };
-        (rotation, SharedKeyring(keyrings))
+        (rotation, shared)
     }
 
-    /// Reads the file at intervals, until the server stops.
+    /// Reads the file at intervals, and serves requests to change it, until the server stops.
     pub(crate) async fn watch_key_file(mut self) {
-        while self.reload().await.is_ok() {}
+        let mut result = Ok(());
+        while result.is_ok() {
+            result = select! { biased;
+                Some(request) = self.requests.recv() => self.advance(request).await,
+                () = clock::sleep(self.poll_interval) => self.reload().await,
+            };
+        }
+    }
+
+    /// Goes to a stage of a rotation. The keys are on the disk before they are used.
+    async fn advance(&mut self, request: StageRequest) -> Result<(), Stopped> {
+        let (used, file, data) = (self.secrets.clone(), self.file.clone(), self.data.clone());
+        let store = move || {
+            (
+                requested_stage::store(&request, &used, &file, &data),
+                request,
+            )
+        };
+        let (stored, request) = run_blocking(store).await.map_err(|_| Stopped)?;
+        let problem = match stored {
+            Ok(next) if next != self.secrets => self.switch_secrets(next).await?,
+            // The operator repeats this stage when all servers have reached it.
+            Ok(_) if request.stage == RotationStage::Swapped => {
+                self.compare_keys_with_peers().await;
+                self.count_old_key_uses().await?;
+                String::new()
+            }
+            result => result.err().unwrap_or_default(),
+        };
+        let result = problem.is_empty().then_some(()).ok_or(problem);
+        drop(request.reply_to.send(result)); // the operator may be gone
+        Ok(())
     }
 
     async fn reload(&mut self) -> Result<(), Stopped> {
-        clock::sleep(self.poll_interval).await;
         let found = token_key::read(&self.file);
         let before = std::mem::replace(&mut self.last_read, found.as_ref().ok().cloned());
         let is_settled = before == self.last_read;

@@ -15,6 +15,8 @@ use std::path::{Path, PathBuf};
 use tenure_server::bodies::StatusBody;
 use tenure_server::token_key::{self, RotationStep};
 
+mod rotate;
+
 /// Words that other commands take as verbs. A user who types one does not mean a file.
 const VERBS: [&str; 11] = [
     "add", "create", "drop", "help", "list", "ls", "remove", "rm", "rotate", "show", "swap",
@@ -23,7 +25,9 @@ const VERBS: [&str; 11] = [
 /// The arguments of `tenure token-key`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
-To rotate the key of a running cluster, run these steps, and copy FILE to every server after each:
+To rotate the key of a running cluster, run this command, give each client a new API key, and repeat it:
+  tenure token-key --rotate NEW_FILE --root DIR
+Without TLS, or with read-only key files, run these steps, and copy FILE to every server after each:
   tenure token-key --add FILE
   tenure token-key --swap FILE     then give each client a new API key (tenure user key USER),
                                    and a new copy of /ca.crt if it uses one
@@ -37,6 +41,9 @@ pub(crate) struct TokenKeyArgs {
     /// File of the token key. Without --add, --swap or --drop, it is created. Any program that can read it has full access.
     #[arg(value_parser = path_parser())]
     file: PathBuf,
+    /// Save a new key to FILE, and give it to all servers. Exits with 1 until a repetition has dropped the old key.
+    #[arg(long, group = "step")]
+    rotate: bool,
     /// Add a new key, and accept both.
     #[arg(long, group = "step")]
     add: bool,
@@ -59,6 +66,7 @@ pub(crate) async fn run(words: &TokenKeyArgs) -> Result<(), Exit> {
         (true, ..) => RotationStep::Add,
         (_, true, _) => RotationStep::Swap,
         (.., true) => RotationStep::Drop,
+        _ if words.rotate => return rotate::run(words).await,
         _ => return create_token_key_file(&words.file),
     };
     let next = step.check_is_next(&words.file).map_err(Exit::config)?;
@@ -213,14 +221,16 @@ async fn other_groups(service: &ServiceArgs) -> Result<Vec<(String, Vec<String>)
     let others = array_or_empty(&answer["groups"])
         .iter()
         .filter(|it| it["own"] != true && it["state"] == "started");
-    let with_addresses = others.map(|group| {
-        let servers = array_or_empty(&group["servers"]).iter();
-        let addresses = Vec::from_iter(servers.map(|it| str_or_empty(&it["http"]).to_owned()));
-        (safe_json_text(&group["name"]), addresses)
-    });
+    let with_addresses =
+        others.map(|group| (safe_json_text(&group["name"]), group_addresses(group)));
     Ok(with_addresses
         .filter(|(_, addresses)| !addresses.is_empty())
         .collect())
+}
+
+fn group_addresses(group: &Value) -> Vec<String> {
+    let servers = array_or_empty(&group["servers"]).iter();
+    Vec::from_iter(servers.map(|it| str_or_empty(&it["http"]).to_owned()))
 }
 
 /// Why the servers of a cluster are not ready for this step.
@@ -254,8 +264,12 @@ fn rotation_blocker(
              If only the file is mounted into a container, restart the container"
         ));
     }
+    old_tokens_blocker(id, status).filter(|_| step == RotationStep::Drop)
+}
+
+/// Why a server that signs with the new key still needs the old one.
+fn old_tokens_blocker(id: u64, status: &StatusBody) -> Option<String> {
     match status.older_tokens {
-        _ if step != RotationStep::Drop => None,
         Some(0) => None,
         Some(count) => {
             let locks = status.older_locks.as_deref().unwrap_or_default();

@@ -18,6 +18,7 @@ use super::lock_set;
 use super::parsers::{self, AnyOfStrategy, ROLES};
 use crate::request::field_reader::BODY_BYTES_MAX;
 use crate::request::typed_time;
+use crate::state::rotation_stage::RotationStage;
 use jiff::tz::TimeZone;
 use std::num::NonZeroU32;
 use tenure_core::base::ids::{Fence, ItemId, NodeId, RequestSeq, TicketId, Version};
@@ -28,7 +29,7 @@ use tenure_core::base::limits::{
     PRINCIPAL_BYTES_MAX, PRIORITY_MAX, RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
     TAGS_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX, ZONE_NAME_BYTES_MAX,
 };
-use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
+use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText, from_hex};
 use tenure_core::base::value_parsers::{
     ParsedDuration, parse_bool, parse_byte_size, parse_integer, trim_pasted_value,
 };
@@ -285,6 +286,11 @@ fields! {
     approve: bool = FLAG, Flag, "true", "The server can join only after an operator has approved it.";
     secret: String = PLAIN, Text(64), "252f10c83610ebca1a059c0bae8255eba2f95be4d1d7bcfa89d7248a82d9f111",
         "The secret of an invitation.";
+    stage: RotationStage = Parsed(RotationStage::named, "expected unchanged, added, swapped or dropped"),
+        OneOf(&["unchanged", "added", "swapped", "dropped"]), "added", "The stage to reach. `unchanged` only checks that the server can take part.";
+    old_key_id: String = WORD, Text(64), "18ac3e73", "The `token_key` in the server's status before the rotation.";
+    new_key: [u8; 32] = Parsed(|text| from_hex(trim_pasted_value(text)), "expected 64 hex digits"), Pattern("^[0-9a-f]{64}$"),
+        "3e23e8160039594a33894f6564e1b1348bbd7a0088d42c4acb73eeaed59c009d", "The new token key.";
     secret_hash: String = PLAIN, Pattern("^[0-9a-f]{1,64}$"), "18ac3e73",
         "The first digits of an invitation's hash, from the list of members.";
     id: NodeId = Custom(parsers::parse_member_id), Digits, "3", "The number of a member that was added.";

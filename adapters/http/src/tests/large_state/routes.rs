@@ -120,6 +120,10 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "GET /v1/servers"),
     (Point, "GET /v1/server"),
     (Point, "POST /v1/snapshot:confirm"),
+    (
+        Point,
+        "PUT /v1/token-key?stage=added&old_key_id=a&new_key=3e23e8160039594a33894f6564e1b1348bbd7a0088d42c4acb73eeaed59c009d",
+    ),
     (Point, "POST /v1/cluster:transfer-leader"),
     (Point, "GET /.well-known/jwks.json"),
     (Point, "GET /healthz"),

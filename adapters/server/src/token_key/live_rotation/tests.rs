@@ -3,7 +3,6 @@ use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
 use std::path::Path;
-use std::time::Duration;
 use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::config::{Config, Member};
 use tenure_core::node::{SecondKeyRole, Secrets};
@@ -31,8 +30,7 @@ fn first_of(
     secrets: &Secrets,
     sender: &NodeSender,
 ) -> (KeyRotation, SharedKeyring) {
-    let mut settings = Settings::for_dev_server(data, 7600);
-    settings.poll_interval = Duration::ZERO;
+    let settings = Settings::for_dev_server(data, 7600);
     let members = (1..=servers).map(|number| Member {
         node: NodeId::new(number),
         peer: format!("127.0.0.1:{}", 7600 + number),
@@ -114,7 +112,7 @@ fn new_api_keys_and_counts_wait_until_all_servers_sign_by_the_new_key() {
         });
         assert_eq!(is_counted.expect("there is a runtime"), named == NEW);
         let authorities = Authorities::from_secrets(&Secrets::new(named)).expect("the key is good");
-        let published = keyrings.0.borrow().authority.to_string();
+        let published = keyrings.current().authority.to_string();
         assert_eq!(published, authorities.signing_id().to_string());
     }
 }
@@ -131,7 +129,7 @@ fn a_server_that_joins_hears_no_token_key_while_there_are_two() {
         (Secrets::new(NEW), true),
     ] {
         let (_rotation, keyrings) = first_of(1, folder.path(), &secrets, &sender);
-        let cluster = keyrings.0.borrow().cluster.clone();
+        let cluster = keyrings.current().cluster;
         let cluster = cluster.expect("it speaks TLS");
         assert_eq!(cluster.token_key.is_some(), has_token_key);
     }

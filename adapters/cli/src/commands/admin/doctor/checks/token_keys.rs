@@ -3,30 +3,31 @@
 use super::{Check, alerts, group_servers_by};
 use crate::connect::cluster_status::ClusterState;
 use std::cmp::Reverse;
+use tenure_server::RotationStage;
 use tenure_server::bodies::StatusBody;
-
-/// The step after which the new key signs, as an index of [`key_ids_by_rotation_step`].
-const SWAPPED: usize = 2;
 
 /// Servers of an earlier version report no token key.
 pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
     let has_key = |(_, status): &(u64, &StatusBody)| !status.token_key.is_empty();
     let up: Vec<_> = servers.up_servers().filter(has_key).collect();
-    let Some(steps) = up
+    let Some([old, new]) = up
         .iter()
-        .find_map(|(_, status)| key_ids_by_rotation_step(status))
+        .find_map(|(_, status)| old_and_new_key_ids(status))
     else {
         return check_differing_token_keys(servers);
     };
     let step_of = |(id, status): &(u64, &StatusBody)| {
-        let step = steps.iter().position(|step| *step == status.token_key);
-        step.map(|step| (step, *id))
+        RotationStage::of(&status.token_key, old, new).map(|step| (step, *id))
     };
     // With a key of another rotation, the files have no order.
     let Some(taken) = up.iter().map(step_of).collect::<Option<Vec<_>>>() else {
         return check_differing_token_keys(servers);
     };
-    let (newest, has_it) = taken.iter().copied().max().unwrap_or_default();
+    let (newest, has_it) = taken
+        .iter()
+        .copied()
+        .max()
+        .unwrap_or((RotationStage::Unchanged, 0));
     let behind = taken.into_iter().filter(|(step, _)| *step < newest);
     let behind: Vec<_> = behind
         .map(|(_, id)| missing_token_key_error(id, has_it))
@@ -34,14 +35,14 @@ pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
     if !behind.is_empty() {
         return behind;
     }
-    if newest == SWAPPED {
+    if newest == RotationStage::Swapped {
         return vec![unfinished_rotation_warning(
             up.iter().map(|(_, status)| status.older_tokens).collect(),
         )];
     }
     let summary = "the token key is being rotated: all servers accept the new key";
     let cause = "the old key is still used for signing, and gives full access";
-    let fix = "run `tenure token-key --swap FILE`, and copy the file to every server";
+    let fix = "repeat your command with --rotate; or run `tenure token-key --swap FILE`, and copy the file to every server";
     vec![
         alerts::ROTATION_UNFINISHED
             .warning(summary)
@@ -50,23 +51,22 @@ pub(super) fn run_checks(servers: &ClusterState) -> Vec<Check> {
     ]
 }
 
-/// The IDs that servers report after each step of the rotation of this server, from the old key
-/// alone to the new one alone.
-fn key_ids_by_rotation_step(status: &StatusBody) -> Option<[String; 4]> {
+/// The IDs of the old and the new key, if this server has both.
+fn old_and_new_key_ids(status: &StatusBody) -> Option<[&str; 2]> {
     let (first, second) = status.token_key.split_once('+')?;
-    let (old, new) = match status.rotation.as_deref()? {
-        "added" => (first, second),
-        "swapped" => (second, first),
-        _ => return None,
-    };
-    let (added, swapped) = (format!("{old}+{new}"), format!("{new}+{old}"));
-    Some([old.to_owned(), added, swapped, new.to_owned()])
+    match status.rotation.as_deref()? {
+        "added" => Some([first, second]),
+        "swapped" => Some([second, first]),
+        _ => None,
+    }
 }
 
 fn missing_token_key_error(id: u64, has_it: u64) -> Check {
     let summary = format!("server {id} lacks the newest token key file");
     let cause = format!("server {has_it} is at a later step of the rotation");
-    let fix = format!("copy the file from server {has_it} to server {id}, and wait 20 seconds");
+    let fix = format!(
+        "repeat your command with --rotate; or copy the file from server {has_it} to server {id}, and wait 20 seconds"
+    );
     alerts::TOKEN_KEYS_DIFFER
         .error(summary)
         .with_cause(cause)
@@ -85,7 +85,7 @@ fn unfinished_rotation_warning(older: Option<Vec<usize>>) -> Check {
     let act = match older {
         None => "wait 20 seconds",
         Some(_) => {
-            "give users with old API keys new ones (`tenure user ls` marks the old keys), and then run `tenure token-key --drop FILE`"
+            "give users with old API keys new ones (`tenure user ls` marks the old keys), and then repeat your command with --rotate, or run `tenure token-key --drop FILE`"
         }
     };
     let summary = "the token key is being rotated: all servers sign with the new key";

@@ -1,0 +1,281 @@
+//! `tenure token-key --rotate`: takes all servers through the stages of a rotation.
+//!
+//! The file has only the new key, and never changes. The progress follows from the key IDs that the servers
+//! report, so the command can be interrupted at any point.
+
+use super::{TokenKeyArgs, group_addresses, locked_out_users_message, old_tokens_blocker};
+use crate::args::{ServiceArgs, resolve_root_path};
+use crate::connect::cluster_status::ClusterState;
+use crate::connect::credentials;
+use crate::connect::http::{self, HttpRequest};
+use crate::output::escape::terminal_safe_text;
+use crate::output::exit::Exit;
+use crate::output::print::print_line;
+use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::suggested_commands::complete_commands_in_message;
+use std::path::Path;
+use tenure_core::base::feature_level::Level;
+use tenure_core::node::Secrets;
+use tenure_rt::clock;
+use tenure_rt::tls::Authorities;
+use tenure_server::RotationStage::{self, Added, Dropped, Swapped, Unchanged};
+use tenure_server::bodies::StatusBody;
+use tenure_server::{TokenKeyLocation, token_key};
+
+/// A server of any group.
+struct Server {
+    group: String,
+    http: String,
+    status: StatusBody,
+}
+
+/// The change from one key to another.
+struct Rotation {
+    old_key_id: String,
+    new_key: Secrets,
+}
+
+pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
+    let saved = read_saved_key(args)?;
+    let service = &args.service;
+    let servers = fetch_servers(service).await?;
+    let saved_id = saved.as_ref().map(token_key::key_id);
+    let has_only_saved_key = |it: &Server| {
+        it.status.rotation.is_none() && saved_id.as_ref() == Some(&it.status.token_key)
+    };
+    if servers.iter().all(has_only_saved_key) {
+        return print_line(
+            "Nothing changed: all servers have only the key in this file. For another rotation, name a new file",
+        );
+    }
+    let rotation = match saved {
+        Some(key) => Rotation::resume(key, &servers, &args.file)?,
+        None => Rotation::begin(&servers)?,
+    };
+    rotation.advance(Unchanged, service).await?;
+    if saved_id.is_none() {
+        token_key::store_key(&args.file, &rotation.new_key).map_err(Exit::config)?;
+        print_line("Saved the new token key. Keep the file secret: it gives full access")?;
+    }
+    // Clients need time for the new authority, also those that no list shows. So one run never swaps and drops.
+    let was_swapped = servers
+        .iter()
+        .all(|it| rotation.stage_of(it) >= Some(Swapped));
+    if !was_swapped {
+        rotation.advance(Added, service).await?;
+        rotation.advance(Swapped, service).await?;
+    }
+    // This makes each server ask the others for their keys, and count the old tokens.
+    rotation.advance(Swapped, service).await?;
+    let obstacles = rotation.obstacles_to_drop(args).await?;
+    if was_swapped && obstacles.is_empty() {
+        rotation.check_root_has_new_key()?;
+        rotation.advance(Dropped, service).await?;
+        return print_line(
+            "The rotation is finished, and old API keys stop working. Save a new backup",
+        );
+    }
+    print_line(
+        "The new key signs. Give all clients new API keys, and a new copy of /ca.crt if they use one",
+    )?;
+    for obstacle in obstacles {
+        print_line(format!(
+            "- {}",
+            terminal_safe_text(&complete_commands_in_message(&obstacle))
+        ))?;
+    }
+    Err(Exit::refused(
+        "the rotation is not finished: repeat this command when no client needs the old key",
+    ))
+}
+
+/// The key of an earlier run, if there was one.
+fn read_saved_key(args: &TokenKeyArgs) -> Result<Option<Secrets>, Exit> {
+    let Some(root) = resolve_root_path(args.service.root.clone()) else {
+        return Err(Exit::usage(
+            "--rotate needs the token key: add --root with a server's data directory",
+        ));
+    };
+    let Ok(file) = args.file.canonicalize() else {
+        return Ok(None); // saving the key reports any cause other than its absence
+    };
+    let own = TokenKeyLocation::in_data_dir(&root).path().canonicalize();
+    if own.is_ok_and(|own| own == file) {
+        return Err(Exit::usage(
+            "--rotate takes a new file, not the server's own token key",
+        ));
+    }
+    token_key::read(&file).map(Some).map_err(Exit::config)
+}
+
+impl Rotation {
+    fn begin(servers: &[Server]) -> Result<Self, Exit> {
+        let mut ids = servers.iter().map(|it| &it.status.token_key);
+        let only = ids
+            .next()
+            .filter(|first| !first.contains('+') && ids.all(|id| id == *first));
+        let old_key_id = only.cloned().ok_or_else(|| {
+            Exit::refused("another rotation is unfinished: repeat its command with its file, or see `tenure doctor`")
+        })?;
+        let new_key = token_key::generate_successor(&old_key_id)?;
+        Ok(Self {
+            old_key_id,
+            new_key,
+        })
+    }
+
+    fn resume(new_key: Secrets, servers: &[Server], file: &Path) -> Result<Self, Exit> {
+        let mut ids = servers.iter().flat_map(|it| it.status.token_key.split('+'));
+        let old = ids.find(|id| token_key::is_successor(&new_key, id));
+        let old_key_id = old.map(str::to_owned).ok_or_else(|| {
+            Exit::refused(format!(
+                "{} exists, and --rotate has not made it for the present token key: name a new file",
+                file.display()
+            ))
+        })?;
+        Ok(Self {
+            old_key_id,
+            new_key,
+        })
+    }
+
+    fn stage_of(&self, server: &Server) -> Option<RotationStage> {
+        RotationStage::of(
+            &server.status.token_key,
+            &self.old_key_id,
+            &token_key::key_id(&self.new_key),
+        )
+    }
+
+    /// Takes one server after the other to `stage`, if all are up and have reached the stage before it.
+    async fn advance(&self, stage: RotationStage, service: &ServiceArgs) -> Result<(), Exit> {
+        let servers = fetch_servers(service).await?;
+        let needed = match stage {
+            Unchanged | Added => Unchanged,
+            Swapped => Added,
+            Dropped => Swapped,
+        };
+        if let Some(server) = servers.iter().find(|it| self.stage_of(it) < Some(needed)) {
+            return Err(server
+                .error("it is in another rotation, or has missed a stage: see `tenure doctor`"));
+        }
+        let key = token_key::to_file_text(&self.new_key);
+        let request = HttpRequest {
+            method: "PUT",
+            form: &[
+                ("stage", stage.name()),
+                ("old_key_id", &self.old_key_id),
+                ("new_key", key.trim()),
+            ],
+            ..HttpRequest::get("/v1/token-key")
+        };
+        let dialer = credentials::dialer().clone().without_fallback();
+        for server in &servers {
+            let sending = tenure_server::client::send_to_host(&dialer, &server.http, &request);
+            let reason = match clock::timeout(service.timeout(), sending).await {
+                Some(Ok((200, _))) => continue,
+                Some(Ok((_, problem))) => safe_json_text(&problem["detail"]),
+                Some(Err(error)) if tenure_rt::tls::is_no_tls_error(&error) => {
+                    "it has no TLS: rotate with --add, --swap and --drop".to_owned()
+                }
+                Some(Err(error)) => format!("{error}. Repeat this command when it answers"),
+                None => "no answer in time. Repeat this command when it answers".to_owned(),
+            };
+            return Err(server.error(&reason));
+        }
+        Ok(())
+    }
+
+    async fn obstacles_to_drop(&self, args: &TokenKeyArgs) -> Result<Vec<String>, Exit> {
+        let users = http::get(&args.service, "/v1/users").await?;
+        let mut obstacles = Vec::from_iter(locked_out_users_message(&users));
+        let mut servers = fetch_servers(&args.service).await?;
+        servers.retain(|it| !args.lose_locks && self.stage_of(it) != Some(Dropped));
+        for group in servers.chunk_by(|one, next| one.group == next.group) {
+            obstacles.extend(group.iter().find_map(|it| {
+                Some(format!(
+                    "in group {}, {}",
+                    it.group,
+                    old_tokens_blocker(it.status.id, &it.status)?
+                ))
+            }));
+        }
+        Ok(obstacles)
+    }
+
+    /// Otherwise the drop would lock this command out halfway.
+    fn check_root_has_new_key(&self) -> Result<(), Exit> {
+        let new = Authorities::from_secrets(&self.new_key).map_err(Exit::config)?;
+        match credentials::is_cluster_authority_id(&new.signing_id().to_string()) {
+            true => Ok(()),
+            false => Err(Exit::config(
+                "--root has only the old token key: name the data directory of a running server",
+            )),
+        }
+    }
+}
+
+impl Server {
+    fn error(&self, reason: &str) -> Exit {
+        Exit::refused(format!(
+            "server {} of group {} stops the rotation: {reason}",
+            self.status.id, self.group
+        ))
+    }
+}
+
+/// All servers, ordered by group and number, so that two rotations conflict at the first one.
+async fn fetch_servers(service: &ServiceArgs) -> Result<Vec<Server>, Exit> {
+    let mut servers = fetch_group("home", &http::discover_addresses(service).await?).await?;
+    let answer = http::get(service, "/v1/groups").await?;
+    for group in array_or_empty(&answer["groups"])
+        .iter()
+        .filter(|it| it["id"] != 0)
+    {
+        let name = safe_json_text(&group["name"]);
+        match safe_json_text(&group["state"]).as_str() {
+            _ if group["own"] == true => {
+                return Err(Exit::refused(
+                    "only the group home knows all groups: run this command on a server of home",
+                ));
+            }
+            "forgotten" => {}
+            "started" => servers.extend(fetch_group(&name, &group_addresses(group)).await?),
+            state => {
+                return Err(Exit::refused(format!(
+                    "group {name} is {state}, and can't take a new key: wait until it serves a zone, or run `tenure group forget {name}`"
+                )));
+            }
+        }
+    }
+    Ok(servers)
+}
+
+/// The servers of a group, which must all be able to take part.
+async fn fetch_group(group: &str, addresses: &[String]) -> Result<Vec<Server>, Exit> {
+    let refuse = |reason| {
+        Exit::refused(format!(
+            "the rotation needs all servers of group {group}: {reason}"
+        ))
+    };
+    let state = ClusterState::fetch(addresses)
+        .await
+        .map_err(|exit| refuse(exit.message))?;
+    let servers = state.servers.into_iter().map(|server| match server.status {
+        None => Err(format!(
+            "server {} can't be reached ({})",
+            server.id,
+            server.error.unwrap_or_default()
+        )),
+        Some(status) if status.program_level < Some(Level::VERSION_0_5.get()) => Err(format!(
+            "server {} is too old: upgrade it, or rotate with --add, --swap and --drop",
+            server.id
+        )),
+        Some(status) => Ok(Server {
+            group: group.to_owned(),
+            http: server.http,
+            status,
+        }),
+    });
+    servers.collect::<Result<_, _>>().map_err(refuse)
+}

@@ -1,0 +1,137 @@
+//! `tenure token-key --rotate` with several groups, whose servers have a key file each.
+
+use super::*;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use tenure_server::client::{HttpRequest, send_to_host};
+use tenure_server::{RootAccess, token_key};
+use tenure_tests::release::COUNTS_LEVEL;
+
+const UNFINISHED: &str = "the rotation is not finished";
+
+impl Groups {
+    fn key_file(&self, server: usize) -> PathBuf {
+        self.data(server).join("token.key")
+    }
+
+    fn stored_keys(&self) -> Vec<String> {
+        let read = |server| fs::read_to_string(self.key_file(server)).expect("it is there");
+        (0..self.servers.len()).map(read).collect()
+    }
+
+    /// Returns all that the command prints.
+    fn rotate(&self, server: usize, file: &str) -> String {
+        let file = self.folder.path().join(file);
+        let words = format!("token-key --rotate {}", file.display());
+        crate::tls::output_text(&self.try_operate(server, &words))
+    }
+
+    fn assert_rotation_changes_nothing(&self, server: usize, file: &str, reason: &str) {
+        let state = || {
+            (
+                self.stored_keys(),
+                fs::read(self.folder.path().join(file)).ok(),
+            )
+        };
+        let before = state();
+        let output = self.rotate(server, file);
+        assert!(output.contains(reason), "{output}");
+        assert_eq!(state(), before);
+    }
+
+    fn finish_rotation(&self, file: &str) {
+        let output = self.rotate(HOME, file);
+        let new = fs::read_to_string(self.folder.path().join(file)).expect("it is saved");
+        assert!(self.stored_keys().iter().all(|it| *it == new), "{output}");
+    }
+
+    /// Does what the command has done if it is killed after this number of writes at servers.
+    fn begin_rotation(&self, file: &str, writes: usize) {
+        let old = token_key::key_id(&token_key::read(&self.key_file(HOME)).expect("it is a key"));
+        let new = token_key::generate_successor(&old).expect("there are random numbers");
+        token_key::store_key(&self.folder.path().join(file), &new).expect("there is room");
+        let new = token_key::to_file_text(&new);
+        for write in 0..writes {
+            let stage = ["added", "swapped", "dropped"][write / self.servers.len()];
+            let request = HttpRequest {
+                method: "PUT",
+                form: &[("stage", stage), ("old_key_id", &old), ("new_key", &new)],
+                ..HttpRequest::get("/v1/token-key")
+            };
+            let root = RootAccess::open(&self.data(HOME)).expect("it has a key");
+            let http = self.http(write % self.servers.len()).to_string();
+            let answer = tenure_rt::block_on(send_to_host(&root.dialer, &http, &request));
+            let (status, body) = answer.expect("there is a runtime").expect("it answers");
+            assert_eq!(status, 200, "{body}");
+        }
+    }
+}
+
+#[test]
+fn a_rotation_goes_on_after_the_command_and_a_server_were_killed_at_any_write() {
+    let mut groups = Groups::start(&["--require-keys"], 2);
+    for writes in 0..=9 {
+        let file = format!("{writes}.key");
+        let acquire = || groups.operate(1, "acquire kept --zone shop --ttl 1h").0;
+        let token = (writes <= 6).then(acquire);
+        groups.begin_rotation(&file, writes);
+        groups.restart((writes + 2) % 3);
+        (0..3).for_each(|server| groups.wait_until_ready(server));
+        if let Some(token) = token {
+            let lock = format!("kept --zone shop --token {}", token.trim());
+            groups.operate(1, &format!("renew {lock}"));
+            let output = groups.rotate(HOME, &file);
+            assert!(
+                output.contains("kept in zone shop") && output.contains(UNFINISHED),
+                "{output}"
+            );
+            groups.operate(2, &format!("release {lock}"));
+        }
+        groups.finish_rotation(&file);
+    }
+    groups.assert_rotation_changes_nothing(HOME, "9.key", "Nothing changed");
+    groups.assert_rotation_changes_nothing(HOME, "8.key", "name a new file");
+}
+
+#[test]
+fn of_two_rotations_at_once_one_takes_effect() {
+    let groups = Groups::start(&["--require-keys"], 1);
+    let start = |file| {
+        let mut command = groups.command(tenure(), HOME, "token-key --root 0 --rotate");
+        Process::start(command.arg(file).current_dir(groups.folder.path()))
+    };
+    let mut runs = ["a", "b"].map(|file| (file, start(file)));
+    for (_, run) in &mut runs {
+        assert_eq!(run.wait_for_exit(PATIENCE).code(), Some(1));
+    }
+    runs.sort_by_key(|(_, run)| run.output().contains(UNFINISHED));
+    let [(loser, _), (winner, _)] = runs;
+    groups.assert_rotation_changes_nothing(HOME, loser, "another rotation");
+    groups.finish_rotation(winner);
+}
+
+#[test]
+fn a_rotation_begins_only_if_all_servers_can_take_part() {
+    let mut groups = Groups::home_only(&["--require-keys"]);
+    groups.add_group("perth", 1);
+    wait_until("it has the token key", || groups.key_file(1).exists());
+    groups.assert_rotation_changes_nothing(HOME, "new", "group perth is waiting");
+    groups.operate(HOME, "zone shop group=perth");
+    wait_until("it has started", || groups.state_of("perth") == "started");
+    groups.assert_rotation_changes_nothing(1, "new", "on a server of home");
+    groups.assert_rotation_changes_nothing(HOME, "0/token.key", "the server's own");
+    groups.assert_rotation_changes_nothing(HOME, "0/token.key/new", "token.key/new");
+    fs::set_permissions(groups.key_file(1), Permissions::from_mode(0o400)).expect("it is ours");
+    groups.assert_rotation_changes_nothing(HOME, "new", "it is read-only");
+    groups.servers[1].kill();
+    groups.assert_rotation_changes_nothing(HOME, "new", "needs all servers of group perth");
+    Groups::home_only(&[]).assert_rotation_changes_nothing(HOME, "new", "it has no TLS");
+}
+
+#[test]
+fn a_server_before_version_0_5_is_too_old_for_a_rotation() {
+    if let Some(release) = Release::built_at_level(COUNTS_LEVEL) {
+        let groups = Groups::home_on(Machines::Loopback(Vec::new()), &release.program(), &[]);
+        groups.assert_rotation_changes_nothing(HOME, "new", "server 1 is too old");
+    }
+}
