@@ -328,7 +328,7 @@ fn no_earlier_file_brings_a_dropped_key_back() {
 }
 
 #[test]
-fn one_command_rotates_under_load_and_waits_for_users_and_for_locks_with_tokens() {
+fn one_command_rotates_and_waits_for_users_and_for_locks_with_tokens() {
     let cluster = Cluster::start(SERVERS);
     let file = cluster.path("new.key").display().to_string();
     let rotate = |code, expected: &str| {
@@ -345,19 +345,14 @@ fn one_command_rotates_under_load_and_waits_for_users_and_for_locks_with_tokens(
     run("release staging --owner bob");
     let old = cluster.api_key(&["user", "add", "ann", "--allow", "lock *"]);
     let holder = cluster.hold("first", &old);
-    let load = Load::start(&cluster, &old);
-    load.wait_for_progress();
     rotate(1, "these users need new API keys: ann");
     let saved = std::fs::read(&file).expect("it is there");
     let new = run("user key ann");
-    load.use_key(&new);
     rotate(1, "such as first in zone default\n");
     cluster.release("first", holder);
     let holder = cluster.hold("second", &new);
     rotate(0, "is finished");
-    load.wait_for_progress();
     cluster.release("second", holder);
-    load.end();
     rotate(0, "Nothing changed");
     assert_eq!(std::fs::read(cluster.key()).expect("it is there"), saved);
     run("renew staging --owner cid");

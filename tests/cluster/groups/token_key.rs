@@ -68,9 +68,20 @@ impl Groups {
 }
 
 #[test]
-fn a_rotation_goes_on_after_the_command_and_a_server_were_killed_at_any_write() {
+fn a_rotation_goes_on_after_kills_during_the_swap_and_the_drop() {
+    rotate_with_kills_after(&[4, 8]);
+}
+
+#[test]
+#[ignore = "runs ten rotations"]
+fn a_rotation_goes_on_after_kills_at_any_write() {
+    rotate_with_kills_after(&Vec::from_iter(0..=9));
+}
+
+/// For each number of writes, a rotation loses its command and the last server that has written.
+fn rotate_with_kills_after(write_counts: &[usize]) {
     let mut groups = Groups::start(&["--require-keys"], 2);
-    for writes in 0..=9 {
+    for &writes in write_counts {
         let file = format!("{writes}.key");
         let acquire = || groups.operate(1, "acquire kept --zone shop --ttl 1h").0;
         let token = (writes <= 6).then(acquire);
@@ -89,8 +100,7 @@ fn a_rotation_goes_on_after_the_command_and_a_server_were_killed_at_any_write() 
         }
         groups.finish_rotation(&file);
     }
-    groups.assert_rotation_changes_nothing(HOME, "9.key", "Nothing changed");
-    groups.assert_rotation_changes_nothing(HOME, "8.key", "name a new file");
+    groups.assert_rotation_changes_nothing(HOME, "4.key", "name a new file");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! report, so the command can be interrupted at any point.
 
 use super::{TokenKeyArgs, group_addresses, locked_out_users_message, old_tokens_blocker};
-use crate::args::{ServiceArgs, resolve_root_path};
+use crate::args::resolve_root_path;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
@@ -14,6 +14,7 @@ use crate::output::print::print_line;
 use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::suggested_commands::complete_commands_in_message;
 use std::path::Path;
+use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::node::Secrets;
 use tenure_rt::clock;
@@ -37,8 +38,9 @@ struct Rotation {
 
 pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
     let saved = read_saved_key(args)?;
-    let service = &args.service;
-    let servers = fetch_servers(service).await?;
+    let timeout = args.service.timeout();
+    let home = http::responsive_addresses(&args.service).await?;
+    let mut servers = fetch_servers(&home, timeout).await?;
     let saved_id = saved.as_ref().map(token_key::key_id);
     let has_only_saved_key = |it: &Server| {
         it.status.rotation.is_none() && saved_id.as_ref() == Some(&it.status.token_key)
@@ -52,8 +54,8 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
         Some(key) => Rotation::resume(key, &servers, &args.file)?,
         None => Rotation::begin(&servers)?,
     };
-    rotation.advance(Unchanged, service).await?;
     if saved_id.is_none() {
+        rotation.advance(Unchanged, &servers, timeout).await?;
         token_key::store_key(&args.file, &rotation.new_key).map_err(Exit::config)?;
         print_line("Saved the new token key. Keep the file secret: it gives full access")?;
     }
@@ -62,15 +64,21 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
         .iter()
         .all(|it| rotation.stage_of(it) >= Some(Swapped));
     if !was_swapped {
-        rotation.advance(Added, service).await?;
-        rotation.advance(Swapped, service).await?;
+        rotation.advance(Added, &servers, timeout).await?;
+        servers = fetch_servers(&home, timeout).await?;
+        rotation.advance(Swapped, &servers, timeout).await?;
     }
     // This makes each server ask the others for their keys, and count the old tokens.
-    rotation.advance(Swapped, service).await?;
-    let obstacles = rotation.obstacles_to_drop(args).await?;
+    rotation.advance(Swapped, &servers, timeout).await?;
+    let users = http::get_from_any(&home, timeout, "/v1/users").await?;
+    let mut obstacles = Vec::from_iter(locked_out_users_message(&users));
+    servers = fetch_servers(&home, timeout).await?;
+    if !args.lose_locks {
+        obstacles.extend(rotation.describe_old_tokens(&servers));
+    }
     if was_swapped && obstacles.is_empty() {
         rotation.check_root_has_new_key()?;
-        rotation.advance(Dropped, service).await?;
+        rotation.advance(Dropped, &servers, timeout).await?;
         return print_line(
             "The rotation is finished, and old API keys stop working. Save a new backup",
         );
@@ -147,9 +155,13 @@ impl Rotation {
         )
     }
 
-    /// Takes one server after the other to `stage`, if all are up and have reached the stage before it.
-    async fn advance(&self, stage: RotationStage, service: &ServiceArgs) -> Result<(), Exit> {
-        let servers = fetch_servers(service).await?;
+    /// Takes one server after the other to `stage`, if all have reached the stage before it.
+    async fn advance(
+        &self,
+        stage: RotationStage,
+        servers: &[Server],
+        timeout: Duration,
+    ) -> Result<(), Exit> {
         let needed = match stage {
             Unchanged | Added => Unchanged,
             Swapped => Added,
@@ -170,9 +182,9 @@ impl Rotation {
             ..HttpRequest::get("/v1/token-key")
         };
         let dialer = credentials::dialer().clone().without_fallback();
-        for server in &servers {
+        for server in servers {
             let sending = tenure_server::client::send_to_host(&dialer, &server.http, &request);
-            let reason = match clock::timeout(service.timeout(), sending).await {
+            let reason = match clock::timeout(timeout, sending).await {
                 Some(Ok((200, _))) => continue,
                 Some(Ok((_, problem))) => safe_json_text(&problem["detail"]),
                 Some(Err(error)) if tenure_rt::tls::is_no_tls_error(&error) => {
@@ -186,21 +198,14 @@ impl Rotation {
         Ok(())
     }
 
-    async fn obstacles_to_drop(&self, args: &TokenKeyArgs) -> Result<Vec<String>, Exit> {
-        let users = http::get(&args.service, "/v1/users").await?;
-        let mut obstacles = Vec::from_iter(locked_out_users_message(&users));
-        let mut servers = fetch_servers(&args.service).await?;
-        servers.retain(|it| !args.lose_locks && self.stage_of(it) != Some(Dropped));
-        for group in servers.chunk_by(|one, next| one.group == next.group) {
-            obstacles.extend(group.iter().find_map(|it| {
-                Some(format!(
-                    "in group {}, {}",
-                    it.group,
-                    old_tokens_blocker(it.status.id, &it.status)?
-                ))
-            }));
-        }
-        Ok(obstacles)
+    /// A message for each group whose locks may need the old key.
+    fn describe_old_tokens(&self, servers: &[Server]) -> Vec<String> {
+        let describe = |it: &Server| {
+            let reason = old_tokens_blocker(it.status.id, &it.status)?;
+            (self.stage_of(it) != Some(Dropped)).then(|| format!("in group {}, {reason}", it.group))
+        };
+        let groups = servers.chunk_by(|one, next| one.group == next.group);
+        Vec::from_iter(groups.filter_map(|group| group.iter().find_map(describe)))
     }
 
     /// Otherwise the drop would lock this command out halfway.
@@ -225,9 +230,9 @@ impl Server {
 }
 
 /// All servers, ordered by group and number, so that two rotations conflict at the first one.
-async fn fetch_servers(service: &ServiceArgs) -> Result<Vec<Server>, Exit> {
-    let mut servers = fetch_group("home", &http::discover_addresses(service).await?).await?;
-    let answer = http::get(service, "/v1/groups").await?;
+async fn fetch_servers(home: &[String], timeout: Duration) -> Result<Vec<Server>, Exit> {
+    let mut servers = fetch_group("home", home).await?;
+    let answer = http::get_from_any(home, timeout, "/v1/groups").await?;
     for group in array_or_empty(&answer["groups"])
         .iter()
         .filter(|it| it["id"] != 0)
