@@ -418,6 +418,7 @@ pub struct Client {
     cluster: Option<ClusterId>,
     /// Whether a server has said that it runs with `--dev`.
     is_dev: bool,
+    renewal_refusal: Option<String>,
     nearest: NearestServer,
     session: Session,
     connection: ClientConnection,
@@ -473,6 +474,7 @@ impl Client {
             owner_search: OwnerSearch::default(),
             cluster: None,
             is_dev: false,
+            renewal_refusal: None,
             nearest: NearestServer::default(),
             session: Session::default(),
             connection: settings.new_connection(),

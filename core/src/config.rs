@@ -16,6 +16,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 pub mod bootstrap;
+mod capacity;
 mod change;
 mod change_summary;
 mod codec;
@@ -29,6 +30,7 @@ mod rights;
 mod shared;
 mod tunnel;
 
+pub use capacity::ConfigBound;
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};
 pub use codec::FormError;
 pub use election_timeout::ElectionTimeout;
@@ -38,13 +40,13 @@ pub use groups::{
     MoveOutcome, MovePlan, MoveStage, MoveStep, ServerChange, ServerGroup, SnapshotOffer,
     StoredCopy, ZoneMove, ZoneOwner,
 };
-pub(crate) use member_admission::AdmissionRules;
 pub use member_admission::UsedInvite;
 pub use membership::{Membership, PlannedRole, Role, Seat};
 pub use retention::Retention;
 pub use rights::{
-    ApiKeyRecord, Enforcement, Identity, KeyHash, Locks, OwnedPermittedLocks, PermittedLocks,
-    Principal, Right, Rights, Rule, Unauthenticated, User, UserQuota, Verb, check_user_name,
+    ApiKeyRecord, Enforcement, Identity, KeyHash, KeyUsage, Locks, OwnedPermittedLocks,
+    PermittedLocks, Principal, Right, Rights, Rule, Unauthenticated, User, UserQuota, Verb,
+    check_user_name, key_expiry_warning,
 };
 pub(crate) use rights::{UserQuotaRules, delegating_service_of, grant_command_hint};
 pub use shared::{Access, ConfigRelation, Policy, Quota, SharedConfig, Zone, check_zone_name};

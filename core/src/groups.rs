@@ -14,6 +14,8 @@
 //! | `restore_choice` | a server that restores a backup | chooses the kind of restore |
 //! | `restorer` | a server that restores a backup | asks the other groups |
 //! | `zone_removal` | home | asks all groups whether a zone is empty |
+//! | `level_check` | home | refuses a change that a group of a lower level could not copy |
+//! | `key_usage` | home | asks all servers when they last saw each API key |
 //! | `responder` | all groups | answers all of these |
 //!
 //! The procedures are `async` functions, so that they read in the order of their steps. They are as pure as
@@ -24,7 +26,7 @@
 use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, ClusterId, ServerGroupId};
 use crate::base::time::HostTime;
-use crate::config::{Config, Member};
+use crate::config::{Config, KeyUsage, Member};
 use crate::node::input::ClientRequest;
 use crate::node::output::Reply;
 use crate::wire::groups::{GroupReply, GroupRequest};
@@ -36,7 +38,9 @@ use core::time::Duration;
 mod follower;
 mod founder;
 mod heartbeats;
+mod key_usage;
 mod lag;
+mod level_check;
 mod link;
 mod mover;
 mod own_node;
@@ -52,7 +56,9 @@ mod tests;
 mod zone_removal;
 
 pub use founder::{FounderDisk, FounderOutcome, FounderStart, wait_for_zones};
+pub use key_usage::{CollectedKeyUsage, collect_key_usage};
 pub use lag::GroupLag;
+pub use level_check::check_groups_can_copy;
 pub use mover::{cancel_move, check_founders};
 pub use own_node::try_change;
 pub use responder::answer;
@@ -148,6 +154,11 @@ pub trait OwnNode: Network {
 
     /// Sends the node a request of the server itself.
     fn ask(&self, request: ClientRequest) -> impl Future<Output = Reply>;
+
+    /// When this server last saw each API key.
+    fn key_usage(&self) -> KeyUsage {
+        KeyUsage::default()
+    }
 
     /// An answer to a founder has further chunks until it is this large. The simulator shrinks it.
     fn chunk_bytes_per_answer(&self) -> usize {

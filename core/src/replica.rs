@@ -223,6 +223,11 @@ impl Replica {
         self.update_peers();
     }
 
+    /// Replaces the note of this server's first entry as a leader.
+    pub(crate) fn set_start_note(&mut self, note: Bytes) {
+        self.start_note = note;
+    }
+
     /// The configuration that this server uses.
     pub const fn config(&self) -> &Config {
         &self.config

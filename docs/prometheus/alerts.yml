@@ -133,10 +133,10 @@ groups:
           summary: "The certificate in tls.crt of {{ $labels.instance }} expires soon, or has expired"
           description: "Write a new one, and its key, into the same folder: the server looks for it every 10 s."
       - alert: TenureApiKeyEnds
-        expr: max by (job) (tenure_api_keys_expiring) > 0
+        expr: max by (job) (tenure_api_keys_expiring) > 0 or max by (job) (tenure_api_keys_refused) > 0
         labels: {severity: ticket}
         annotations:
-          summary: "An API key of {{ $labels.job }} expires soon"
+          summary: "An API key of {{ $labels.job }} expires soon, or has expired and is still sent"
           description: "`tenure doctor` names the user, and the command that makes a new key."
       - alert: TenureGroupLags
         expr: max by (job, group) (tenure_group_lag_seconds) > 60
@@ -245,6 +245,12 @@ groups:
         annotations:
           summary: "Zone {{ $labels.zone }} of {{ $labels.job }} grants no new locks"
           description: "To open it, run `tenure zone NAME state=open`. The freeze of a restore ends by itself: `tenure doctor` shows when."
+      - alert: TenureConfigFull
+        expr: max by (job, bound) (tenure_config_used_ratio) >= 0.9
+        labels: {severity: ticket}
+        annotations:
+          summary: "The configuration of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its {{ $labels.bound }}"
+          description: "Remove users, keys or zones that are not used."
       - alert: TenureQuota
         expr: max by (job, zone, quota) (tenure_quota_used_ratio) >= 0.9
         for: 5m

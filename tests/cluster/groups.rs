@@ -18,12 +18,15 @@ use tenure_tests::native::{self, Native};
 use tenure_tests::process::Process;
 use tenure_tests::release::{Release, USERS_LEVEL};
 
+mod api_keys;
 mod default_zone;
 mod faults;
 mod features;
 mod forwarded_headers;
 mod forwarding;
 mod health;
+mod held_level;
+mod http_ports;
 mod links;
 mod machines;
 mod moves;
@@ -52,6 +55,8 @@ struct Groups {
     servers: Vec<Process>,
     /// The libraries that servers preload. Their control files are beside the data directories.
     preloads: Vec<PathBuf>,
+    /// `TENURE_MAX_LEVEL` for the servers that start.
+    max_level: &'static str,
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -87,6 +92,7 @@ impl Groups {
         machines.reserve(1);
         Self {
             preloads: Vec::new(),
+            max_level: "",
             folder: tempfile::tempdir().expect("there is room"),
             machines,
             program: program.to_owned(),
@@ -189,6 +195,7 @@ impl Groups {
 
     fn server_command(&self, server: usize) -> Command {
         let mut command = self.machines.server_command(server, &self.program);
+        command.env("TENURE_MAX_LEVEL", self.max_level);
         if !self.preloads.is_empty() {
             let data = self.data(server);
             command.env(

@@ -2,6 +2,7 @@
 
 use crate::error::Error;
 use crate::options::{Listeners, Options};
+use access_warnings::AccessWarnings;
 use connection::{Attempt, DriverIo, WakeReason};
 use credential_file::{CredentialFile, wait_until_replaced};
 use dev_zone::DevZoneFallback;
@@ -27,6 +28,7 @@ use tenure_core::wire::client::ServerMessage;
 use tenure_rt::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tenure_rt::{clock, lease_clock, select, spawn};
 
+mod access_warnings;
 mod background;
 mod connection;
 mod credential_file;
@@ -150,6 +152,7 @@ struct Driver {
     listeners: Listeners,
     /// Whether the client has yet to find out if it must warn that no cluster is configured.
     has_unchecked_default: bool,
+    access_warnings: AccessWarnings,
     dev_zone: Option<DevZoneFallback>,
     zone: watch::Sender<String>,
     inbox: mpsc::Receiver<DriverMessage>,
@@ -238,6 +241,7 @@ pub(crate) fn start(
         dialing,
         latency: LatencyMonitor::new(options.measure_every),
         listeners: options.listeners,
+        access_warnings: AccessWarnings::default(),
         has_unchecked_default: options.has_default_endpoints,
         dev_zone,
         zone: teller_of_zone,
@@ -432,6 +436,8 @@ impl Driver {
 
     /// Sends what the core's client has to send, and handles all its outputs.
     fn flush_outputs(&mut self) {
+        self.access_warnings
+            .report(&mut self.client, &*self.listeners.on_warning);
         self.step_core(Input::Flush);
         while !self.outputs.is_empty() {
             self.settle_optional_zone();

@@ -395,7 +395,14 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
             event_reporting::log_machine_level(&mut self.logged_level, &view);
             let ends = &self.metrics.api_key_expiry;
             let soon = &self.metrics.api_keys_expiring;
-            self.api_keys.report_expiring_keys(&view, now, ends, soon);
+            let usage = || {
+                self.publisher
+                    .as_ref()
+                    .map(Publisher::key_usage)
+                    .unwrap_or_default()
+            };
+            self.api_keys
+                .report_expiring_keys(&view, now, usage, ends, soon);
             let now = (view.applied, view.machine.stamp());
             for (mut count, reply_to) in age_queries {
                 match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {

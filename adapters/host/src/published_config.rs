@@ -1,19 +1,22 @@
 //! The shared configuration, the stored level and the agreed time, as the host publishes them to the
-//! connections.
+//! connections. In return, those note the use of API keys here.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::config::{Config, Principal, Rights, User};
+use tenure_core::config::{Config, KeyUsage, Principal, Rights, User};
 use tenure_rt::sync::watch;
+use tenure_rt::{clock, lock};
 
 /// The publishing end, which the host has.
 #[derive(Debug)]
 pub struct Publisher {
     config: watch::Sender<(Arc<Config>, Level)>,
     time_ns: Arc<AtomicU64>,
+    key_usage: Arc<Mutex<KeyUsage>>,
 }
 
 /// The reading end. Each connection has its own clone.
@@ -21,6 +24,8 @@ pub struct Publisher {
 pub struct PublishedConfig {
     config: watch::Receiver<(Arc<Config>, Level)>,
     time_ns: Arc<AtomicU64>,
+    key_usage: Arc<Mutex<KeyUsage>>,
+    max_level: Level,
     is_dev: bool,
 }
 
@@ -29,10 +34,13 @@ pub fn config_channel(config: Config) -> (Publisher, PublishedConfig) {
     let publisher = Publisher {
         config: watch::Sender::new((Arc::new(config), Level::FIRST)),
         time_ns: Arc::default(),
+        key_usage: Arc::default(),
     };
     let published = PublishedConfig {
         config: publisher.config.subscribe(),
         time_ns: Arc::clone(&publisher.time_ns),
+        key_usage: Arc::clone(&publisher.key_usage),
+        max_level: Level::LATEST,
         is_dev: false,
     };
     (publisher, published)
@@ -45,6 +53,10 @@ impl Publisher {
 
     pub(crate) fn publish(&self, config: Config) {
         self.config.send_modify(|(now, _)| *now = Arc::new(config));
+    }
+
+    pub(crate) fn key_usage(&self) -> KeyUsage {
+        lock(&self.key_usage).clone()
     }
 
     pub(crate) fn set_time(&self, now: ClusterTime) {
@@ -68,6 +80,43 @@ impl PublishedConfig {
     /// Whether this is a development server. Clients without settings warn about any other.
     pub const fn is_dev(&self) -> bool {
         self.is_dev
+    }
+
+    /// Sets [`Self::max_level`].
+    #[must_use]
+    pub const fn with_max_level(mut self, level: Level) -> Self {
+        self.max_level = level;
+        self
+    }
+
+    /// The highest level that this server lets its cluster reach.
+    pub fn max_level(&self) -> Level {
+        self.max_level.max(self.stored_level())
+    }
+
+    /// Notes a request of this client. Returns the time that its API key has left, if that expires soon.
+    pub fn record_key_use(&self, principal: Principal) -> Option<Duration> {
+        let config = self.current();
+        let key = config.shared().rights().api_key_of(principal)?;
+        lock(&self.key_usage).record(key, clock::time_of_day());
+        let now = self.agreed_time();
+        (key.until > now && key.is_expiring_soon(now)).then(|| key.until.since(now))
+    }
+
+    /// When each API key was last used, as far as this server knows.
+    pub fn key_usage(&self) -> KeyUsage {
+        lock(&self.key_usage).clone()
+    }
+
+    /// Adds the times of other servers, or of an earlier start.
+    pub fn merge_key_usage(&self, other: KeyUsage) {
+        lock(&self.key_usage).merge(other);
+    }
+
+    /// Forgets the use of API keys that were removed.
+    pub fn prune_key_usage(&self) {
+        let config = self.current();
+        lock(&self.key_usage).retain_keys_of(config.shared().rights());
     }
 
     /// The current configuration.

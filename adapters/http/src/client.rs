@@ -13,8 +13,10 @@ use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Mutex;
 use std::time::Duration;
 use tenure_core::base::ids::TraceId;
+use tenure_rt::lock;
 use tenure_rt::net::{Dialer, Ingress, Stream};
 use tenure_rt::spawn;
 
@@ -105,6 +107,25 @@ impl HttpRequest<'_> {
             }
         }
         request.body(Full::from(body)).map_err(io::Error::other)
+    }
+}
+
+/// The header with the seconds that the API key of a request has left, if it expires soon.
+pub(crate) const KEY_EXPIRES_IN: &str = "tenure-key-expires-in";
+
+static KEY_EXPIRY_LISTENER: Mutex<Option<fn(Duration)>> = Mutex::new(None);
+
+/// Calls `listener` with the time left, when an answer first says that the API key of this process expires soon.
+pub fn on_key_expiry(listener: fn(Duration)) {
+    *lock(&KEY_EXPIRY_LISTENER) = Some(listener);
+}
+
+fn report_key_expiry(response: &Response<Incoming>) {
+    let header = response.headers().get(KEY_EXPIRES_IN);
+    if let Some(seconds) = header.and_then(|it| it.to_str().ok()?.parse().ok())
+        && let Some(listener) = lock(&KEY_EXPIRY_LISTENER).take()
+    {
+        listener(Duration::from_secs(seconds));
     }
 }
 
@@ -289,7 +310,11 @@ impl Download {
         let answer = sender.send_request(request);
         // The task ends when the answer is read or dropped. The answer reports its errors.
         drop(spawn(async move { drop(connection.await) }));
-        answer.await.map(Self).map_err(to_io_error)
+        answer
+            .await
+            .inspect(report_key_expiry)
+            .map(Self)
+            .map_err(to_io_error)
     }
 
     /// The status of the answer.

@@ -23,6 +23,7 @@ mod x509;
 pub use api_key::{TLS_KEY_MARK, authority_in_api_key, is_key_for_tls};
 pub use cluster_authority::{Authorities, AuthorityId, IssueError};
 pub use external_host_connector::ExternalTlsError;
+pub use external_host_connector::is_ca_as_server_error;
 pub use forwarded_client::ForwardedClient;
 pub use operator_certs::{CertError, OperatorCerts};
 pub use peer_identity::{AuthenticatedUser, PeerIdentity};

@@ -3,6 +3,7 @@
 pub(crate) mod bootstrap_file;
 pub(crate) mod disk_usage;
 pub(crate) mod history;
+pub(crate) mod key_usage_file;
 pub(crate) mod last_backup_file;
 pub(crate) mod members_file;
 pub(crate) mod moved_copy_file;

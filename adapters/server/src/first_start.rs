@@ -73,7 +73,7 @@ pub(crate) async fn join_if_empty(settings: &Settings) -> Result<Option<JoinResp
         return Ok(None);
     }
     let ours = existing_token_key(settings)?;
-    let joined = join::join(how, &settings.member, ours.as_ref(), settings.require_keys).await?;
+    let joined = join::join(how, settings, ours.as_ref()).await?;
     // A founder may wait for long, and restart, before it opens its data directory.
     require_keys_file::store(&settings.data, settings.require_keys)?;
     if let (None, Some(received), TokenKeyLocation::Own(path)) =
@@ -174,14 +174,7 @@ async fn wait_for_first_zones(
         }
         // The key may be rotated meanwhile.
         let secrets = token_key::load(&settings.token_key)?;
-        match join::join(
-            &how,
-            &settings.member,
-            Some(&secrets),
-            settings.require_keys,
-        )
-        .await
-        {
+        match join::join(&how, settings, Some(&secrets)).await {
             Err(JoinError::NoAnswer(_)) => {}
             Err(error @ JoinError::OtherKey(_)) => {
                 network.report(error.to_string());
@@ -289,23 +282,33 @@ pub(crate) async fn determine_data_dir_owner(
         }
         ClusterSource::FromDataDir => return Err(StartError::Empty(dir.clone())),
     };
-    create_data_dir(dir, node, incarnation, &genesis, restored, joins)
+    // A server that joins learns the level from the log. Its cluster may still step back.
+    let level = if joins {
+        Level::FIRST
+    } else {
+        settings.max_level
+    };
+    let is_founded = !joins && restored.is_none();
+    let owner = create_data_dir(dir, node, incarnation, &genesis, restored, level)?;
+    if is_founded {
+        tracing::info!(cluster = %owner.cluster, members = genesis.members().len(), "a new cluster is founded, without any locks");
+    }
+    Ok(owner)
 }
 
-/// Creates the data directory of a server that `joins` the cluster `genesis`, or founds it.
+/// Creates the data directory of a server of the cluster `genesis`. Programs below `level` refuse it.
 fn create_data_dir(
     dir: &Path,
     node: NodeId,
     incarnation: Incarnation,
     genesis: &SharedConfig,
     mut restored: Option<Machine>,
-    joins: bool,
+    level: Level,
 ) -> Result<DirectoryOwner, StartError> {
     let cluster = genesis.cluster();
     let owner = DirectoryOwner { cluster, node };
-    // A server that joins learns the level from the log. Its cluster may still step back.
     let options = DiskOptions {
-        level: if joins { Level::FIRST } else { Level::LATEST },
+        level,
         ..DiskOptions::default()
     };
     cluster_mismatch::remove_superseded_marker(dir)?;
@@ -318,10 +321,6 @@ fn create_data_dir(
         None => format(None)?,
     }
     bootstrap_file::remove(dir);
-    if !joins && restored.is_none() {
-        let members = genesis.members().len();
-        tracing::info!(%cluster, members, "a new cluster is founded, without any locks");
-    }
     Ok(owner)
 }
 

@@ -5,14 +5,13 @@
 //! its data does no harm to locks.
 
 use crate::security::ServerTls;
-use crate::settings::{Join, JoinCredential};
+use crate::settings::{Join, JoinCredential, Settings};
 use crate::token_key::{self, read_secret_file};
 use serde_json::Value;
 use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::NodeId;
 use tenure_core::base::value_parsers::{Invitation, trim_pasted_value};
 use tenure_core::config::{ConfigRelation, Member, SharedConfig};
@@ -93,10 +92,11 @@ impl JoinResponse {
 /// key is an error. Otherwise the answer to an invitation contains the key.
 pub(crate) async fn join(
     how: &Join,
-    member: &Member,
+    settings: &Settings,
     ours: Option<&Secrets>,
-    requires_keys: bool,
 ) -> Result<JoinResponse, JoinError> {
+    let member = &settings.member;
+    let requires_keys = settings.require_keys;
     let proof = credential_form_field(how.proof.as_ref().ok_or(JoinError::NoCredential)?)?;
     let dialer = match ours {
         Some(secrets) if is_from_cluster_with_tls(&proof.1, secrets)? => {
@@ -107,7 +107,7 @@ pub(crate) async fn join(
         None => dialer_for_invitation(&proof.1).ok_or(JoinError::NoKey)?,
     };
     let key_id = ours.map(token_key::key_id);
-    let level = Level::LATEST.get().to_string();
+    let level = settings.max_level.get().to_string();
     let form = [
         (proof.0, proof.1.as_str()),
         ("peer", &member.peer),

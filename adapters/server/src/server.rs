@@ -1,6 +1,7 @@
 //! A running server, which connects all parts.
 
 use crate::console::stderr_writer;
+use crate::data_dir::key_usage_file::KeyUsageFile;
 use crate::data_dir::wal_adapter::FileLog;
 use crate::data_dir::{disk_usage, history, last_backup_file, members_file, open, peers_file};
 use crate::first_start::{self, BootstrapListeners};
@@ -66,6 +67,7 @@ pub struct Server {
     http: HttpThread,
     has_tls: bool,
     data: PathBuf,
+    key_usage: KeyUsageFile,
 }
 
 impl Server {
@@ -138,7 +140,7 @@ impl Server {
         let (rotation, keyring) =
             KeyRotation::new(settings, (&secrets, &security), &published, &sender);
         let served = HttpServerConfig {
-            config: published,
+            config: published.clone(),
             genesis: genesis.encode(),
             sender: sender.clone(),
             connection_limit: for_http,
@@ -160,7 +162,7 @@ impl Server {
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (initial_state(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
-        let node = configure_node(node, level, &security);
+        let node = configure_node(node, &published, &security);
         let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
@@ -173,6 +175,7 @@ impl Server {
             http,
             has_tls: listening.has_tls,
             data: settings.data.clone(),
+            key_usage: KeyUsageFile::open(&settings.data, published),
         })
     }
 
@@ -208,7 +211,10 @@ impl Server {
     /// An invariant of the node is broken.
     pub fn run(self) -> BoxedFuture<'static, StoppedServer> {
         Box::pin(async move {
-            let (ended, storage) = self.host.run_and_keep_storage().await;
+            let (ended, storage) = self
+                .key_usage
+                .save_during(Box::pin(self.host.run_and_keep_storage()))
+                .await;
             match &ended {
                 Err(HostError::Superseded(by)) => {
                     first_start::write_superseded_marker(&self.data, by)
@@ -243,9 +249,20 @@ fn publish_config(
 ) -> (Publisher, PublishedConfig) {
     let (publisher, published) = tenure_host::config_channel(config.clone());
     publisher.set_stored_level(stored_level);
+    if stored_level > settings.max_level {
+        tracing::warn!(
+            level = stored_level.get(),
+            "TENURE_MAX_LEVEL has no effect, because the data needs a higher level already: remove the setting"
+        );
+    }
     let writer = members_file::persist_config_changes(settings.data.clone(), published.clone());
     drop(spawn(writer));
-    (publisher, published.with_dev(settings.is_dev))
+    (
+        publisher,
+        published
+            .with_dev(settings.is_dev)
+            .with_max_level(settings.max_level),
+    )
 }
 
 fn host_options(config: &Config, metrics: Metrics) -> HostOptions {
@@ -256,8 +273,9 @@ fn host_options(config: &Config, metrics: Metrics) -> HostOptions {
     }
 }
 
-fn configure_node(node: Node, stored_level: Level, security: &ServerTls) -> Node {
-    let node = node.with_stored_level(stored_level).with_history();
+fn configure_node(node: Node, config: &PublishedConfig, security: &ServerTls) -> Node {
+    let node = node.with_stored_level(config.stored_level()).with_history();
+    let node = node.with_max_level(config.max_level(), Fence::floor_at(clock::since_1970()));
     node.with_accepted_ca_ids(security.authority_ids())
 }
 

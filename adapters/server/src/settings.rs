@@ -23,6 +23,7 @@ use std::fmt::Display;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::hash::{hash64, hash64_seeded};
 use tenure_core::base::ids::{ClusterId, NodeId};
 use tenure_core::base::value_parsers::{
@@ -90,6 +91,8 @@ pub struct Settings {
     pub poll_interval: Duration,
     /// Whether it is a development server.
     pub is_dev: bool,
+    /// The highest level that this server lets its cluster reach.
+    pub max_level: Level,
     /// Where this server posts its readiness.
     pub webhook: Option<Webhook>,
 }
@@ -176,6 +179,7 @@ impl Settings {
             names: Vec::new(),
             poll_interval: RELOAD_EVERY,
             is_dev: false,
+            max_level: Level::LATEST,
             webhook: None,
         }
     }

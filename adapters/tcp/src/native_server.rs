@@ -51,6 +51,8 @@ const TURN_BYTES: usize = 8 << 10;
 const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a client that sent invalid data may take to read the error.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How often a connection notes the use of its API key.
+const KEY_USE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Serves native clients forever, up to the maximum of `limit`. While this server only votes, it
 /// closes all connections. `dialer` connects to other groups.
@@ -332,6 +334,7 @@ async fn read_requests(
     let mut deadline = None;
     // `None` until the first command has arrived.
     let mut began_as_tls = None;
+    let mut last_key_use = None;
     loop {
         let read =
             shared.read_while_authenticated(reader, &mut input, &client, conn, &mut deadline);
@@ -349,6 +352,7 @@ async fn read_requests(
         loop {
             let user = client.identity.user();
             let decoded = shared.decode_requests(&user, &mut input, &mut requests);
+            shared.record_key_use(&mut last_key_use);
             shared.submit_requests(requests.drain(..), client.address, conn);
             let handover = match decoded {
                 Err(CloseReason::Stream(_)) if is_tls => return Err(CloseReason::Tls),
@@ -369,6 +373,23 @@ async fn read_requests(
 }
 
 impl NativeConnection {
+    /// Notes the use of the API key, and warns the client if it expires soon. `last` limits how often.
+    fn record_key_use(&self, last: &mut Option<(Principal, HostTime)>) {
+        let principal = lock(&self.connection).principal();
+        if !matches!(principal, Principal::Key(_)) {
+            return;
+        }
+        let now = clock::now();
+        if last.is_some_and(|(known, at)| known == principal && now.since(at) < KEY_USE_INTERVAL) {
+            return;
+        }
+        *last = Some((principal, now));
+        if let Some(left) = self.server.config.record_key_use(principal) {
+            self.writer
+                .try_write(|out| lock(&self.connection).write_key_expiry(left, out));
+        }
+    }
+
     /// Takes the requests from `input`, up to one that another group must answer.
     fn decode_requests(
         &self,

@@ -21,10 +21,14 @@ pub const ADDRESS_BYTES_MAX: usize = 112;
 pub const LOCATION_BYTES_MAX: usize = 64;
 /// Bytes of a zone's name.
 pub const ZONE_NAME_BYTES_MAX: usize = 64;
-/// Bytes of the whole shared configuration, including its history. Each change copies and encodes
-/// all of it on the node's thread, so it stays small. The most rules and API keys fit together if
-/// users and locks have names of usual length; otherwise the change is refused.
-pub const CONFIG_BYTES_MAX: usize = 264 << 10;
+/// Bytes of the zones, users and settings in the shared configuration. Each change copies and hashes
+/// them on the node's thread. The most rules and API keys fit together if users and locks have names
+/// of usual length; otherwise the change is refused.
+pub const CONFIG_CONTENT_BYTES_MAX: usize = 1 << 20;
+/// Bytes of the whole shared configuration. Beside its content it has 64 KiB for its history and for
+/// leaving members, the warning time and revision of each API key, and the withdrawn keys.
+pub const CONFIG_BYTES_MAX: usize =
+    CONFIG_CONTENT_BYTES_MAX + (64 << 10) + 12 * API_KEYS_MAX + 8 * WITHDRAWN_KEYS_MAX;
 /// How long a server may know of a newer configuration without getting it, before it refuses
 /// clients.
 pub const CONFIG_TIMEOUT: Duration = Duration::from_secs(1);
@@ -33,14 +37,12 @@ pub const CONFIG_HISTORY_MAX: usize = 64;
 /// How often a server tries a change of the configuration while other changes come first.
 pub const CHANGE_TRIES: usize = 16;
 
-/// Bytes of the shared configuration that are reserved for its history and for leaving members. A
-/// change that would need them is refused.
-/// 8 KiB of them are for the warning times of API keys.
-pub const CONFIG_HISTORY_BYTES: usize = 72 << 10;
 /// Access rules for users.
-pub const RULES_MAX: usize = 256;
+pub const RULES_MAX: usize = 8192;
 /// API keys of all users together.
-pub const API_KEYS_MAX: usize = 1024;
+pub const API_KEYS_MAX: usize = 8192;
+/// Removed API keys that are remembered, so that no file brings them back.
+pub const WITHDRAWN_KEYS_MAX: usize = 16_384;
 /// The longest validity of an API key in milliseconds, ten years.
 pub const API_KEY_MS_MAX: u64 = 3650 * 24 * 3_600_000;
 /// Bytes of the lock pattern in a rule: 255 of a path, and the rest of its canonical form.

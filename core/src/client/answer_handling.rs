@@ -11,6 +11,7 @@ use crate::protocol::answer::{Answer, Grant};
 use crate::protocol::command;
 use crate::wire::client::{AnswerError, Rejection, ServerMessage};
 use crate::wire::codes::{self, Outcome};
+use alloc::string::String;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -275,6 +276,22 @@ impl Client {
         self.pending.insert(id, pending);
     }
 
+    /// Why the servers last refused this user a renewal, once for each refusal. No call returns that.
+    pub const fn take_renewal_refusal(&mut self) -> Option<String> {
+        self.renewal_refusal.take()
+    }
+
+    fn record_if_refused_renewal(&mut self, purpose: &RequestPurpose, refusal: &Rejection) {
+        if is_rights_refusal(refusal.code)
+            && matches!(
+                purpose,
+                RequestPurpose::KeepAlive | RequestPurpose::Resume | RequestPurpose::Renewal(_)
+            )
+        {
+            self.renewal_refusal = Some(refusal.text.clone());
+        }
+    }
+
     fn on_rejected(&mut self, id: RequestId, mut pending: PendingRequest, mut no: Rejection) {
         let now = self.now;
         let code = no.code;
@@ -284,6 +301,7 @@ impl Client {
         let is_of_current = current.is_some() && (of.is_none() || of == current);
         let gone = code == codes::SESSION_GONE.number && is_of_current;
         let is_from_log = no.slot.is_some() && code != codes::LATE.number;
+        self.record_if_refused_renewal(&pending.purpose, &no);
         let loss = if no.hard { Loss::Killed } else { Loss::Session };
         match pending.purpose {
             RequestPurpose::KeepAlive => {

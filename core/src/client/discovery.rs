@@ -116,6 +116,11 @@ impl Client {
         self.members = Some(members);
     }
 
+    /// The time that the API key has left, once for each warning of the server.
+    pub const fn take_key_expiry(&mut self) -> Option<Duration> {
+        self.connection.take_key_expiry()
+    }
+
     /// Whether a server has said that it runs with `--dev`. It says so before it serves a request.
     pub const fn is_server_dev(&self) -> bool {
         self.is_dev

@@ -1,14 +1,12 @@
 //! Changes of the shared configuration. Each is a compare-and-set in the log.
 
 use super::{
-    Access, AdmissionRules, ConfigVersion, ElectionTimeout, Enforcement, GroupChange, KeyHash,
-    Member, Membership, PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig,
-    Verb, Zone, codec,
+    Access, ConfigVersion, ElectionTimeout, Enforcement, GroupChange, KeyHash, Member, Membership,
+    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Verb, Zone,
 };
+use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, Fence, NodeId, Slot};
-use crate::base::limits::{
-    CONFIG_BYTES_MAX, CONFIG_HISTORY_BYTES, CONFIG_HISTORY_MAX, INVITES_MAX, ZONES_MAX,
-};
+use crate::base::limits::{CONFIG_HISTORY_MAX, INVITES_MAX, ZONES_MAX};
 use crate::base::time::ClusterTime;
 use alloc::string::String;
 use core::num::NonZeroU32;
@@ -139,6 +137,22 @@ pub enum Change {
     ElectionTimeout(ElectionTimeout),
     /// Choose whether the HTTP port carries native connections.
     Tunnel(bool),
+    /// Add an API key that was made elsewhere, or change when a known one expires.
+    SetApiKey {
+        /// The name of the user.
+        user: String,
+        /// SHA-256 of the key.
+        hash: KeyHash,
+        /// How long the key is valid, in milliseconds of agreed time.
+        ttl_ms: u64,
+    },
+    /// Remove one API key.
+    RemoveApiKey {
+        /// The name of the user.
+        user: String,
+        /// SHA-256 of the key.
+        hash: KeyHash,
+    },
 }
 
 impl Change {
@@ -155,6 +169,8 @@ impl Change {
         match self {
             Self::Enforce(_)
             | Self::ApiKey { .. }
+            | Self::SetApiKey { .. }
+            | Self::RemoveApiKey { .. }
             | Self::Allow(_)
             | Self::Disallow(_)
             | Self::RemoveUser(_) => true,
@@ -179,6 +195,14 @@ impl Change {
             | Self::RemoveZone(..)
             | Self::Group(_) => false,
         }
+    }
+
+    /// Whether servers below level 6 cannot read this.
+    pub(crate) fn needs_level_6(&self) -> bool {
+        matches!(
+            self,
+            Self::Tunnel(_) | Self::SetApiKey { .. } | Self::RemoveApiKey { .. }
+        ) || matches!(self, Self::Group(change) if change.required_level() == Level::VERSION_0_5)
     }
 
     /// Whether this may change what a user may do, also by a copy from home.
@@ -279,7 +303,9 @@ pub enum ChangeConflict {
     #[error("no full voter would be left to lead: all others are draining")]
     Leaders,
     /// The cluster has the maximum number of rules.
-    #[error("the cluster has the maximum number of rules")]
+    #[error(
+        "the cluster has the maximum number of rules: remove some, or give one to several users by a pattern such as 'qa-*'"
+    )]
     Rules,
     /// The cluster has the maximum number of API keys.
     #[error("the cluster has the maximum number of API keys")]
@@ -347,6 +373,12 @@ pub enum ChangeConflict {
         "this needs version 0.3 on the servers of all groups: upgrade them, or start those that do not answer"
     )]
     OldGroups,
+    /// The API key was removed earlier.
+    #[error("this API key was withdrawn, and cannot be used again: create a new one")]
+    WithdrawnApiKey,
+    /// The API key is unknown, or belongs to another user.
+    #[error("this API key does not belong to this user: see `tenure user ls`")]
+    ForeignApiKey,
 }
 
 impl SharedConfig {
@@ -362,14 +394,15 @@ impl SharedConfig {
         expect: ChangeId,
         change: &Change,
     ) -> Result<Self, Refused> {
-        self.apply_with_admission_rules(AdmissionRules::Strict, (at, stamp), by, expect, change)
+        self.apply_at_level(Level::LATEST, at, stamp, by, expect, change)
     }
 
     /// Like [`Self::apply`], by the rules of a certain level.
-    pub(crate) fn apply_with_admission_rules(
+    pub(crate) fn apply_at_level(
         &self,
-        admission: AdmissionRules,
-        (at, stamp): (Slot, ClusterTime),
+        level: Level,
+        at: Slot,
+        stamp: ClusterTime,
         by: &str,
         expect: ChangeId,
         change: &Change,
@@ -384,12 +417,11 @@ impl SharedConfig {
             true => next.frozen_until = None,
             false => next.apply_change(at, stamp, change)?,
         }
-        if admission == AdmissionRules::Strict {
+        if level >= Level::SENDER_TIME {
             next.apply_strict_admission(self, change)?;
         }
-        if codec::hashed_bytes(&next).len() > CONFIG_BYTES_MAX - CONFIG_HISTORY_BYTES {
-            return Err(ChangeConflict::Full.into());
-        }
+        next.record_withdrawn_keys(self, level);
+        next.fit_to_bounds(level, stamp)?;
         Ok(next.with_change_recorded(now, at, stamp, by, change.clone()))
     }
 
@@ -515,17 +547,18 @@ impl SharedConfig {
     ) -> Result<(), ChangeConflict> {
         self.check_change(change)?;
         self.invites.retain(|invite| invite.until > stamp);
+        let expiry = |ttl_ms: &u64| stamp.plus(Duration::from_millis(*ttl_ms));
         match change {
-            Change::Member(member) => self.update_member(member),
-            Change::Zone { name, quota } => self.create_or_update_zone(name, *quota),
-            Change::RemoveZone(name, fence) => self.remove_zone(name, *fence),
-            Change::Policy(policy) => self.set_policy(policy),
+            Change::Member(member) => self.update_member(member)?,
+            Change::Zone { name, quota } => self.create_or_update_zone(name, *quota)?,
+            Change::RemoveZone(name, fence) => self.remove_zone(name, *fence)?,
+            Change::Policy(policy) => self.set_policy(policy)?,
             Change::Add(member) => {
-                self.add_non_voting_member(member, PlannedRole::Become(member.role))
+                self.add_non_voting_member(member, PlannedRole::Become(member.role))?;
             }
-            Change::Role { node, role } => self.plan_role(*node, *role),
-            Change::Remove { node } => self.plan_removal(*node),
-            Change::Replace { old, new } => self.plan_replacement(*old, new),
+            Change::Role { node, role } => self.plan_role(*node, *role)?,
+            Change::Remove { node } => self.plan_removal(*node)?,
+            Change::Replace { old, new } => self.plan_replacement(*old, new)?,
             Change::Invite {
                 secret_hash,
                 role,
@@ -535,22 +568,19 @@ impl SharedConfig {
                 secret_hash: *secret_hash,
                 role: *role,
                 approve: *approve,
-                until: stamp.plus(Duration::from_millis(*ttl_ms)),
-            }),
-            Change::Uninvite { secret_hash } => self.withdraw_invite(secret_hash),
+                until: expiry(ttl_ms),
+            })?,
+            Change::Uninvite { secret_hash } => self.withdraw_invite(secret_hash)?,
             Change::Join {
                 secret_hash,
                 member,
-            } => self.join_by_invite(secret_hash, member),
-            Change::Approve { node } => self.approve_member(*node),
-            Change::Epoch(_) => Err(ChangeConflict::Malformed),
-            Change::Drain { node, drains } => self.set_draining(*node, *drains),
-            Change::Access { name, access } => self.set_zone_access(name, *access),
-            Change::Rate { name, rate } => self.set_zone_rate_limit(name, *rate),
-            Change::Enforce(enforcement) => {
-                self.rights.set_enforcement(*enforcement);
-                Ok(())
-            }
+            } => self.join_by_invite(secret_hash, member)?,
+            Change::Approve { node } => self.approve_member(*node)?,
+            Change::Epoch(_) => return Err(ChangeConflict::Malformed),
+            Change::Drain { node, drains } => self.set_draining(*node, *drains)?,
+            Change::Access { name, access } => self.set_zone_access(name, *access)?,
+            Change::Rate { name, rate } => self.set_zone_rate_limit(name, *rate)?,
+            Change::Enforce(enforcement) => self.rights.set_enforcement(*enforcement),
             Change::ApiKey {
                 user,
                 hash,
@@ -562,26 +592,23 @@ impl SharedConfig {
                     let user = user.clone();
                     self.add_access_rule(&Rule { user, right })?;
                 }
-                let lasts = (stamp, *ttl_ms);
-                self.rights.add_api_key((user, *hash), lasts, *is_only)
+                self.rights
+                    .add_api_key(user, *hash, expiry(ttl_ms), *is_only);
             }
-            Change::Allow(rule) => self.add_access_rule(rule),
-            Change::Disallow(rule) => self.rights.remove_rule(rule),
-            Change::RemoveUser(user) => self.rights.remove_user(user),
-            Change::Retention(retention) => {
-                self.retention = *retention;
-                Ok(())
+            Change::SetApiKey { user, hash, ttl_ms } => {
+                self.rights
+                    .set_api_key(user, *hash, stamp, expiry(ttl_ms))?;
             }
-            Change::Tunnel(is_on) => {
-                self.tunnel = Some(*is_on);
-                Ok(())
-            }
-            Change::ElectionTimeout(timeout) => {
-                self.election_timeout = *timeout;
-                Ok(())
-            }
-            Change::Group(change) => self.apply_group_change(at, stamp, change),
+            Change::RemoveApiKey { user, hash } => self.rights.withdraw_api_key(user, *hash)?,
+            Change::Allow(rule) => self.add_access_rule(rule)?,
+            Change::Disallow(rule) => self.rights.remove_rule(rule)?,
+            Change::RemoveUser(user) => self.rights.remove_user(user)?,
+            Change::Retention(retention) => self.retention = *retention,
+            Change::Tunnel(is_on) => self.tunnel = Some(*is_on),
+            Change::ElectionTimeout(timeout) => self.election_timeout = *timeout,
+            Change::Group(change) => self.apply_group_change(at, stamp, change)?,
         }
+        Ok(())
     }
 
     fn set_policy(&mut self, policy: &Policy) -> Result<(), ChangeConflict> {
@@ -597,7 +624,8 @@ impl SharedConfig {
         if zone.is_some_and(|zone| !self.zones.contains_key(&zone)) {
             return Err(ChangeConflict::NoSuchZone);
         }
-        self.rights.add_rule(rule)
+        self.rights.add_rule(rule);
+        Ok(())
     }
 
     pub(super) fn set_zone_access(

@@ -49,6 +49,8 @@ impl Change {
             Self::Rate { name, .. } => format!("set the rate of zone {name}"),
             Self::Enforce(enforcement) => format!("set rights={}", enforcement.name()),
             Self::ApiKey { user, .. } => format!("add an API key of user {user}"),
+            Self::SetApiKey { user, .. } => format!("add or extend an API key of user {user}"),
+            Self::RemoveApiKey { user, .. } => format!("remove an API key of user {user}"),
             Self::Allow(rule) => format!("give user {} a permission", rule.user),
             Self::Disallow(rule) => format!("remove a permission of user {}", rule.user),
             Self::RemoveUser(user) => format!("remove user {user}"),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory  extension
-//!           removed-zones  key-warnings  frozen-until  election-timeout  tunnel
+//!           removed-zones  key-warnings  frozen-until  election-timeout  tunnel  key-revisions  withdrawn-keys
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -55,7 +55,7 @@ const VERSION_GROUPS: u8 = 6;
 const VERSION_EXTENSION: u8 = 7;
 /// The version without the election timeout.
 const VERSION_FREEZE: u8 = 8;
-/// The version without the tunnel.
+/// The version without the tunnel, the revisions of API keys, and withdrawn keys.
 const VERSION_TIMEOUT: u8 = 9;
 const VERSION: u8 = 10;
 
@@ -108,7 +108,7 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
         body.extend(serialize(&(&shared.restricted, &shared.rates)));
     }
     if has_rights {
-        body.extend(serialize(&shared.rights));
+        shared.rights.encode_to(&mut body);
     }
     if !shared.used_invites.is_empty() {
         body.extend(serialize(&shared.used_invites));
@@ -172,6 +172,19 @@ fn decode_since<'a, T: Default + Deserialize<'a>>(
     }
 }
 
+/// Decodes which API keys were extended or withdrawn, and returns the rest.
+fn decode_key_history<'a>(
+    rights: &mut Rights,
+    version: u8,
+    bytes: &'a [u8],
+) -> Result<&'a [u8], FormError> {
+    let (revisions, rest): (Vec<_>, _) = decode_since(VERSION, version, bytes)?;
+    rights.set_key_revisions(&revisions);
+    let (withdrawn, rest) = decode_since(VERSION, version, rest)?;
+    rights.set_withdrawn_keys(withdrawn);
+    Ok(rest)
+}
+
 /// Builds a map from entries that must be ordered by zone, each once.
 fn collect_by_zone<T>(held_back: Vec<(ZoneId, T)>) -> Result<BTreeMap<ZoneId, T>, FormError> {
     if !held_back.is_sorted_by(|(one, _), (next, _)| one < next) {
@@ -199,7 +212,7 @@ impl SharedConfig {
             bytes.extend(serialize(&(&self.restricted, &self.rates)));
         }
         if version >= VERSION_USERS {
-            bytes.extend(serialize(&self.rights));
+            self.rights.encode_to(&mut bytes);
         }
         if version >= VERSION_USED_INVITES {
             bytes.extend(serialize(&self.used_invites));
@@ -223,6 +236,8 @@ impl SharedConfig {
         }
         if version >= VERSION {
             bytes.extend(serialize(&self.tunnel));
+            bytes.extend(serialize(&self.rights.key_revisions()));
+            bytes.extend(serialize(&self.rights.withdrawn_keys()));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -258,6 +273,7 @@ impl SharedConfig {
         let (frozen_until, rest) = decode_since(VERSION_FREEZE, found, rest)?;
         let (election_timeout, rest) = decode_since(VERSION_TIMEOUT, found, rest)?;
         let (tunnel, rest) = decode_since(VERSION, found, rest)?;
+        let rest = decode_key_history(&mut rights, found, rest)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -304,10 +320,14 @@ impl SharedConfig {
     /// The lowest version that can express this configuration, so that older servers can read it as
     /// long as possible.
     fn format_version(&self) -> u8 {
-        if self.tunnel.is_some() {
+        let mut made = self.history.iter().map(|past| &past.change);
+        if self.tunnel.is_some()
+            || self.rights.has_revised_key()
+            || !self.rights.withdrawn_keys().is_empty()
+            || made.clone().any(Change::needs_level_6)
+        {
             return VERSION;
         }
-        let mut made = self.history.iter().map(|past| &past.change);
         let sets_timeout = |change: &Change| matches!(change, Change::ElectionTimeout(_));
         if self.election_timeout != ElectionTimeout::default() || made.clone().any(sets_timeout) {
             return VERSION_TIMEOUT;
@@ -425,16 +445,23 @@ impl Change {
             Self::Invite { ttl_ms, .. } if *ttl_ms > INVITE_MS_MAX => {
                 Err("an invitation can last for at most a week")
             }
-            Self::ApiKey { ttl_ms, .. } if *ttl_ms > API_KEY_MS_MAX => {
+            Self::ApiKey { ttl_ms, .. } | Self::SetApiKey { ttl_ms, .. }
+                if *ttl_ms > API_KEY_MS_MAX =>
+            {
                 Err("an API key can last for at most ten years")
             }
-            Self::ApiKey { user, .. } if user.starts_with("cert:") => Err(
-                "users whose names begin with cert: authenticate by a certificate, and need no API key",
-            ),
+            Self::ApiKey { user, .. } | Self::SetApiKey { user, .. }
+                if user.starts_with("cert:") =>
+            {
+                Err(
+                    "users whose names begin with cert: authenticate by a certificate, and need no API key",
+                )
+            }
             Self::ApiKey { user, right, .. } => {
                 check_user_name(user)?;
                 right.as_ref().map_or(Ok(()), Right::check)
             }
+            Self::SetApiKey { user, .. } | Self::RemoveApiKey { user, .. } => check_user_name(user),
             Self::Allow(rule) | Self::Disallow(rule) => rule.check(),
             Self::Retention(retention) => retention.check(),
             Self::ElectionTimeout(timeout) => timeout.check(),

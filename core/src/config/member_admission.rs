@@ -7,16 +7,6 @@ use crate::base::time::ClusterTime;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
-/// The rules by which a change of the configuration admits servers.
-#[derive(Clone, Copy, Debug, Eq, PartialEq)]
-pub(crate) enum AdmissionRules {
-    /// The rules below level 3: a new role also admits a server that waits for approval, and only
-    /// the history has the used invitations.
-    Lenient,
-    /// Only an approval admits such a server, and a used invitation is kept while it is needed.
-    Strict,
-}
-
 // The order of the fields is their order in the encoded configuration: see `config/codec.rs`.
 /// An invitation with which a server has joined. Until it expires, the server may ask again: it
 /// may wait for approval, or have lost the answer.
@@ -74,7 +64,8 @@ impl SharedConfig {
         })
     }
 
-    /// Applies [`AdmissionRules::Strict`] to this configuration, which `change` made from `before`.
+    /// From level 3 on, only an approval admits a server that waits for one, and a used invitation is kept
+    /// while it is needed. Applies that to this configuration, which `change` made from `before`.
     pub(super) fn apply_strict_admission(
         &mut self,
         before: &Self,

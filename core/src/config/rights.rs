@@ -4,27 +4,35 @@
 //! [`Rights::permitted_locks`] alone decides about every request. There are no roles and no rules
 //! that deny: with them, no single rule would show what it allows.
 
-use super::ChangeConflict;
+use super::{ChangeConflict, codec};
 use crate::base::ids::ZoneId;
-use crate::base::limits::{API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX};
+use crate::base::limits::{
+    API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX, WITHDRAWN_KEYS_MAX,
+};
 use crate::base::lock_name_pairs::{
     PATH_START, QUEUE_NAME, RawPair, escaped_path_prefix, is_prefix_key_under,
 };
-use crate::base::time::ClusterTime;
 use crate::base::value_parsers::normalize_keyword;
-use alloc::collections::BTreeSet;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::time::Duration;
+use indexed_list::IndexedList;
 use serde::{Deserialize, Serialize};
 
 mod api_key_expiry;
+mod api_key_usage;
+mod api_keys;
+mod indexed_list;
 mod on_behalf_of;
 mod permission_hint;
 mod permitted_locks;
 mod principal;
+mod rule_lookup;
 mod user_quota;
 
+pub use api_key_expiry::key_expiry_warning;
+pub use api_key_usage::KeyUsage;
+pub use api_keys::ApiKeyRecord;
 pub use on_behalf_of::Identity;
 pub(crate) use on_behalf_of::delegating_service_of;
 pub(crate) use permission_hint::grant_command_hint;
@@ -280,26 +288,15 @@ impl Rule {
     }
 }
 
-/// An API key, which proves that a client is a certain user.
-#[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
-pub struct ApiKeyRecord {
-    /// SHA-256 of its text. No server stores the text.
-    pub hash: KeyHash,
-    /// The name of the user.
-    pub user: String,
-    /// The agreed time at which the key expires.
-    pub until: ClusterTime,
-    /// How long before that it is reported, if its life is short. It is stored apart, and not hashed.
-    #[serde(skip)]
-    warning_secs: Option<u32>,
-}
-
 /// Users with their API keys and rights.
-#[derive(Clone, Debug, Default, Eq, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Eq, PartialEq, Deserialize)]
 pub struct Rights {
     enforcement: Enforcement,
-    rules: Vec<Rule>,
-    keys: Vec<ApiKeyRecord>,
+    rules: IndexedList<Rule>,
+    keys: IndexedList<ApiKeyRecord>,
+    /// Stored apart, and not hashed.
+    #[serde(skip)]
+    withdrawn_keys: Arc<[[u8; 8]]>,
 }
 
 /// Checks the name of a user that an API key or a certificate proves.
@@ -326,11 +323,10 @@ fn check_name(name: &str) -> Result<(), &'static str> {
 }
 
 impl Rights {
-    /// Gives each API key the time after `to` that it has left at `from`, in another group's agreed time.
-    pub(super) fn shift_key_expiries(&mut self, from: ClusterTime, to: ClusterTime) {
-        for key in &mut self.keys {
-            key.until = to.plus(key.until.since(from));
-        }
+    pub(super) fn encode_to(&self, out: &mut Vec<u8>) {
+        out.extend(codec::serialize(&self.enforcement));
+        self.rules.encode_to(out);
+        self.keys.encode_to(out);
     }
 
     /// How requests are handled that no rule allows.
@@ -355,76 +351,26 @@ impl Rights {
         verbs.any(|verb| verb == Verb::Backup)
     }
 
-    /// The rule that gives the same right to the same user, whatever its limits are.
-    pub fn find_equivalent_rule(&self, rule: &Rule) -> Option<&Rule> {
-        self.rules
-            .iter()
-            .find(|known| known.eq_ignoring_quota(rule))
-    }
-
     pub(super) const fn set_enforcement(&mut self, enforcement: Enforcement) {
         self.enforcement = enforcement;
     }
 
-    /// Adds an API key. It may replace all other keys of its user.
-    pub(super) fn add_api_key(
-        &mut self,
-        (user, hash): (&str, KeyHash),
-        (now, ttl_ms): (ClusterTime, u64),
-        is_only: bool,
-    ) -> Result<(), ChangeConflict> {
-        if is_only {
-            self.keys.retain(|key| key.user != user);
-        }
-        if self.keys.len() >= API_KEYS_MAX {
-            // Expired keys remain only so that their users learn of the expiry.
-            self.keys.retain(|key| key.until > now);
-        }
-        if self.keys.len() >= API_KEYS_MAX {
-            return Err(ChangeConflict::ApiKeys);
-        }
-        self.keys.push(ApiKeyRecord {
-            hash,
-            user: user.into(),
-            until: now.plus(Duration::from_millis(ttl_ms)),
-            warning_secs: None,
-        });
-        Ok(())
-    }
-
-    pub(super) fn shorten_api_key(&mut self, hash: KeyHash, until: ClusterTime) {
-        for key in self.keys.iter_mut().filter(|key| key.hash == hash) {
-            key.until = key.until.min(until);
-        }
-    }
-
-    pub(super) fn remove_api_key(&mut self, hash: KeyHash) {
-        self.keys.retain(|key| key.hash != hash);
-    }
-
     /// Adds a rule. If there is one for the same right, it gets the new limits instead.
-    pub(super) fn add_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
-        if let Some(known) = self
-            .rules
-            .iter_mut()
-            .find(|known| known.eq_ignoring_quota(rule))
-        {
-            known.right.quota = rule.right.quota;
-            return Ok(());
+    pub(super) fn add_rule(&mut self, rule: &Rule) {
+        if self.find_equivalent_rule(rule).is_none() {
+            return self.rules.push(rule.clone());
         }
-        if self.rules.len() >= RULES_MAX {
-            return Err(ChangeConflict::Rules);
-        }
-        self.rules.push(rule.clone());
-        Ok(())
+        self.rules.edit(|rules| {
+            for known in rules.iter_mut().filter(|it| it.eq_ignoring_quota(rule)) {
+                known.right.quota = rule.right.quota;
+            }
+        });
     }
 
     pub(super) fn remove_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
-        let found = self
-            .rules
-            .iter()
-            .position(|known| known.eq_ignoring_quota(rule));
-        self.rules.remove(found.ok_or(ChangeConflict::NoSuchRule)?);
+        self.find_equivalent_rule(rule)
+            .ok_or(ChangeConflict::NoSuchRule)?;
+        self.rules.retain(|known| !known.eq_ignoring_quota(rule));
         Ok(())
     }
 
@@ -442,25 +388,12 @@ impl Rights {
         has_changed.then_some(()).ok_or(ChangeConflict::NoSuchUser)
     }
 
-    /// The users that had API keys in `old`, and have neither a key nor a rule of their own. Other groups
-    /// get only copies of the rights, so they cannot go by the change itself. Expired keys that have made
-    /// room for a new one do not count.
-    pub(crate) fn users_removed_since<'a>(&self, old: &'a Self, now: ClusterTime) -> Vec<&'a str> {
-        let old_keys = BTreeSet::from_iter(old.keys.iter().map(|it| it.hash.0));
-        let has_new_key = self.keys.iter().any(|it| !old_keys.contains(&it.hash.0));
-        let of_rules = self.rules.iter().map(|it| it.user.as_str());
-        let users =
-            BTreeSet::from_iter(self.keys.iter().map(|it| it.user.as_str()).chain(of_rules));
-        let counted = old.keys.iter().filter(|it| !has_new_key || it.until > now);
-        counted
-            .map(|it| it.user.as_str())
-            .filter(|it| !users.contains(it))
-            .collect()
-    }
-
     /// Checks whether these rights are valid. `is_zone` tells which zones exist.
     pub(super) fn check(&self, is_zone: impl Fn(ZoneId) -> bool) -> Result<(), &'static str> {
-        if self.rules.len() > RULES_MAX || self.keys.len() > API_KEYS_MAX {
+        if self.rules.len() > RULES_MAX
+            || self.keys.len() > API_KEYS_MAX
+            || self.withdrawn_keys.len() > WITHDRAWN_KEYS_MAX
+        {
             return Err("there are too many rules or API keys");
         }
         self.rules.iter().try_for_each(Rule::check)?;

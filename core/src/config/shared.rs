@@ -273,8 +273,9 @@ impl SharedConfig {
     pub(crate) fn without_own_settings(mut self) -> Self {
         self.election_timeout = ElectionTimeout::default();
         self.tunnel = None;
+        self.rights.set_withdrawn_keys(Vec::new());
         for past in &mut self.history {
-            if matches!(past.change, Change::ElectionTimeout(_) | Change::Tunnel(_)) {
+            if matches!(past.change, Change::ElectionTimeout(_)) || past.change.needs_level_6() {
                 past.change = Change::Policy(self.policy.clone());
             }
         }

@@ -78,6 +78,7 @@ pub async fn answer(node: &impl OwnNode, request: GroupRequest) -> Result<GroupR
             let fence = fence_if_empty(node, zone, change).await?;
             Ok(GroupReply::FenceIfEmpty(fence))
         }
+        GroupMessage::KeyUsage => Ok(GroupReply::KeyUsage(node.key_usage())),
         GroupMessage::Snapshot(_) | GroupMessage::History(..) => Err(no_snapshot()),
     }
 }

@@ -3,7 +3,7 @@
 use super::Node;
 use super::output::{Failure, Output};
 use crate::base::feature_level::Level;
-use crate::base::ids::{Slot, TraceId};
+use crate::base::ids::{Fence, Slot, TraceId};
 use crate::base::time::HostTime;
 use crate::machine::StateScope;
 use crate::protocol::log_codec::{self, LevelNotice};
@@ -17,9 +17,14 @@ const REPEAT_AFTER: Duration = Duration::from_secs(1);
 pub(super) const LEVEL_TOO_LOW: &str =
     "some servers run a version without this feature: upgrade them first";
 
+/// The same, at a server that holds the level back.
+const LEVEL_HELD: &str = "some servers run a version without this feature: upgrade them first, and remove their TENURE_MAX_LEVEL";
+
 /// What this server has stored and sent about levels.
 #[derive(Debug)]
 pub(super) struct LevelUpgrade {
+    /// The highest level that this server reports.
+    max: Level,
     /// The level in the superblock.
     stored: Level,
     /// The highest level that the host was asked to store.
@@ -33,6 +38,7 @@ pub(super) struct LevelUpgrade {
 impl LevelUpgrade {
     pub(super) const fn new(of_snapshot: Level) -> Self {
         Self {
+            max: Level::LATEST,
             stored: Level::LATEST,
             storing: Level::LATEST,
             snapshot_level: of_snapshot,
@@ -52,6 +58,16 @@ impl Node {
     #[must_use]
     pub const fn with_stored_level(mut self, level: Level) -> Self {
         (self.level_upgrade.stored, self.level_upgrade.storing) = (level, level);
+        self
+    }
+
+    /// Keeps the cluster from rising above `level`, and founds one with that level. It lowers none.
+    /// `fence_floor` is that of [`super::InitialState`].
+    #[must_use]
+    pub fn with_max_level(mut self, level: Level, fence_floor: Fence) -> Self {
+        self.level_upgrade.max = level;
+        self.replica
+            .set_start_note(log_codec::encode_leader_start(fence_floor, level));
         self
     }
 
@@ -89,6 +105,8 @@ impl Node {
             Ok(())
         } else if applied == Slot::default() || applied < self.readiness.decided_slot_at_boot() {
             Err(Failure::NoQuorum)
+        } else if self.level_upgrade.max < needed {
+            Err(Failure::Invalid(LEVEL_HELD))
         } else {
             Err(Failure::Invalid(LEVEL_TOO_LOW))
         }
@@ -96,12 +114,15 @@ impl Node {
 
     fn next_level_notice(&self) -> Option<LevelNotice> {
         let is_new = self.machine.applied() == Slot::default();
-        if is_new || self.machine.level() == Level::LATEST || self.replica.leader().is_none() {
+        if is_new
+            || self.machine.level() >= self.level_upgrade.max
+            || self.replica.leader().is_none()
+        {
             return None;
         }
         let (node, boot) = self.id_and_boot();
         if !self.machine.has_reported_supported_level(node, boot) {
-            let level = Level::LATEST.get();
+            let level = self.level_upgrade.max.get();
             return Some(LevelNotice::Supports { node, boot, level });
         }
         let stored = self.level_upgrade.stored;

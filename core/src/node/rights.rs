@@ -206,6 +206,8 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
         | Change::Rate { .. }
         | Change::Enforce(_)
         | Change::ApiKey { .. }
+        | Change::SetApiKey { .. }
+        | Change::RemoveApiKey { .. }
         | Change::Allow(_)
         | Change::Disallow(_)
         | Change::RemoveUser(_)
@@ -260,9 +262,15 @@ impl Node {
     fn refuse_credentials(&mut self, request: &Request, reason: Unauthenticated) -> RejectReason {
         // A client that sent no proof is not worth a line in the audit log.
         if reason != Unauthenticated::Nothing {
+            let key = self
+                .machine
+                .shared_config()
+                .rights()
+                .api_key_of(request.principal);
+            let user = key.map(|it| it.user.clone());
             self.report_operator_event(audit_log::audit_event(
                 request,
-                AuditReason::Unknown(reason),
+                AuditReason::Unknown(reason, user),
             ));
         }
         Failure::Unauthenticated(reason).into()

@@ -4,7 +4,7 @@
 use crate::base::ids::{ChangeId, ClusterId, Fence, ServerGroupId, SnapshotId, ZoneId};
 use crate::base::time::ClusterTime;
 use crate::config::{
-    ConfigAt, Directory, GroupStanding, GroupStatus, Member, MoveStep, SharedConfig,
+    ConfigAt, Directory, GroupStanding, GroupStatus, KeyUsage, Member, MoveStep, SharedConfig,
 };
 use crate::protocol::history_record::LogSpan;
 use alloc::boxed::Box;
@@ -57,6 +57,8 @@ pub enum GroupMessage {
     /// From home: whether a zone is empty in the group with this cluster, which must have this change.
     /// Servers before 0.4 refuse this.
     FenceIfEmpty(ClusterId, ZoneId, ChangeId),
+    /// When this server last saw each API key. Servers before 0.5 refuse this.
+    KeyUsage,
 }
 
 // The order of the variants is their number: add at the end only.
@@ -89,6 +91,8 @@ pub enum GroupReply {
     },
     /// To `FenceIfEmpty`: the highest fence of the zone, if it is empty.
     FenceIfEmpty(Option<Fence>),
+    /// To `KeyUsage`.
+    KeyUsage(KeyUsage),
 }
 
 /// A configuration in its stored form, and the agreed time at which it was current.

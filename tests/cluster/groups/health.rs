@@ -12,7 +12,7 @@ mod views;
 
 impl Groups {
     /// The problems that `doctor` reports at the first server of home.
-    fn doctor_problems(&self) -> Vec<Value> {
+    pub(super) fn doctor_problems(&self) -> Vec<Value> {
         let report = self.try_operate(HOME, "doctor -o json").stdout;
         let report: Value = serde_json::from_slice(&report).expect("it is JSON");
         let checks = report["checks"].as_array().expect("it is a list").iter();
@@ -20,14 +20,14 @@ impl Groups {
     }
 
     /// The same without those about the speed of the test's machine.
-    fn lasting_problems(&self) -> Vec<Value> {
+    pub(super) fn lasting_problems(&self) -> Vec<Value> {
         let mut problems = self.doctor_problems();
         problems.retain(|it| !is_about_speed(it["what"].as_str().unwrap_or_default()));
         problems
     }
 
     /// Adds a user with these options, and returns the value of its header `Authorization`.
-    fn add_bearer(&self, user: &str) -> String {
+    pub(super) fn add_bearer(&self, user: &str) -> String {
         let key = self.operate(HOME, &format!("user add {user}")).0;
         format!("Bearer {}", key.trim())
     }

@@ -21,7 +21,7 @@ impl Groups {
     }
 
     /// Ends the command of [`run_under_lock`], which must have kept its lock.
-    fn assert_lock_was_kept(&self, mut holder: Process) {
+    pub(super) fn assert_lock_was_kept(&self, mut holder: Process) {
         std::fs::write(self.folder.path().join("stop"), "").expect("there is room");
         let status = holder.wait_for_exit(PATIENCE);
         assert!(status.success(), "{}", holder.output());

@@ -6,7 +6,9 @@ use crate::output::server_log::LogFormat;
 use clap::{ArgGroup, Args};
 use std::path::PathBuf;
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::value_parsers::Address;
+use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_server::settings::parse_host_name;
 
 // clap drops a `requires` if the required option conflicts with one that was given. So each option
@@ -109,6 +111,10 @@ pub(crate) struct ServeArgs {
     /// Run only this one of the development servers, to restart it after it was killed.
     #[arg(long, value_name = "ID", requires = "dev", conflicts_with_all = NOT_DEV)]
     pub(crate) member: Option<u16>,
+    // The configuration file has no such field, since the previous version would refuse it after a rollback.
+    /// Keep the cluster at this level, so that an upgrade can be rolled back. Version 0.4 has level 5.
+    #[arg(long, value_name = "LEVEL", env = super::env_var_unless_empty("TENURE_MAX_LEVEL"), value_parser = parse_max_level, hide_short_help = true)]
+    pub(crate) max_level: Option<Level>,
     /// How often the files of certificates and of the token key are read [default: 10s]
     #[arg(long, value_name = "TIME", value_parser = parse_duration, hide = true)]
     pub(crate) look_every: Option<Duration>,
@@ -127,6 +133,13 @@ pub(crate) struct ServeArgs {
     /// Stop when standard input ends, and print the leader on standard output.
     #[arg(long, requires = "member", hide = true)]
     pub(crate) attached: bool,
+}
+
+fn parse_max_level(text: &str) -> Result<Level, &'static str> {
+    let level = trim_pasted_value(text).parse().ok().and_then(Level::new);
+    level
+        .filter(|it| *it >= Level::VERSION_0_4)
+        .ok_or("expected 5, the level of version 0.4, or 6")
 }
 
 #[cfg(test)]

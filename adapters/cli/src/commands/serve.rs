@@ -51,6 +51,7 @@ fn run_with_restarts(serve: &ServeArgs) -> Result<(), Exit> {
     }
     let (mut settings, mut banner) = build_settings(serve)?;
     settings.is_dev = serve.dev;
+    settings.max_level = serve.max_level.unwrap_or_default();
     settings.poll_interval = serve.look_every.unwrap_or(settings.poll_interval);
     let parent = serve.attached.then(ParentProcess::spawn_reader);
     settings.webhook = webhook.or(settings.webhook);

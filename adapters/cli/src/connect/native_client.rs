@@ -7,7 +7,9 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 use tenure_client::{Client, Options, TraceId};
 use tenure_core::base::token::PrivateKey;
+use tenure_core::config::key_expiry_warning;
 use tenure_rt::clock;
+use tenure_server::client::on_key_expiry;
 
 /// How long to wait silently before a notice is printed.
 pub(crate) const NOTICE_DELAY: Duration = Duration::from_secs(1);
@@ -29,6 +31,7 @@ impl ServiceArgs {
             &EndpointList::flatten(&self.endpoints),
             self.given_zone().is_some(),
         )?;
+        on_key_expiry(|left| notes::warn_once(&key_expiry_warning(left)));
         credentials::warn_of_unexpected_zone(self.zone.as_deref());
         Ok(())
     }

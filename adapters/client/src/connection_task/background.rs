@@ -1,5 +1,6 @@
 //! Look-ups of names and probes of learned addresses, which run beside the connection.
 
+use super::dialing::{Dialing, dial_learned};
 use super::latency_probe::measure_round_trip;
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -85,10 +86,12 @@ impl Background {
     }
 
     /// Probes the addresses of a learned name until one has a result.
-    pub(super) fn start_probe(&self, name: String, probe: LatencyProbe, dialer: Dialer) {
+    pub(super) fn start_probe(&self, name: String, probe: LatencyProbe, dialing: &Dialing) {
+        let dialer = dialing.dialer(true);
+        let uses_http_ports = dialing.uses_http_ports();
         let sender = self.sender.clone();
         drop(spawn(async move {
-            let reached = first_reached(&name, &probe, &dialer).await;
+            let reached = first_reached(&name, &probe, &dialer, uses_http_ports).await;
             tracing::debug!(%name, ?reached, "probed a learned address");
             drop(sender.send(Finished::Probe { name, reached }).await);
         }));
@@ -112,15 +115,22 @@ impl Background {
     }
 }
 
-async fn first_reached(name: &str, probe: &LatencyProbe, dialer: &Dialer) -> Option<String> {
+async fn first_reached(
+    name: &str,
+    probe: &LatencyProbe,
+    dialer: &Dialer,
+    uses_http_ports: bool,
+) -> Option<String> {
     let addresses = clock::timeout(PROBE_LOOKUP_TIMEOUT, dialer.resolve(name)).await?;
     for address in addresses.ok()? {
         // A probe sends the API key, which must not leave this machine without TLS.
         if !dialer.has_tls() && !address.parse().is_ok_and(is_local) {
             continue;
         }
-        let round_trip =
-            measure_round_trip(probe.restarted(), dialer.dial(&address, CONNECT_TIMEOUT));
+        let round_trip = measure_round_trip(
+            probe.restarted(),
+            dial_learned(dialer, &address, uses_http_ports),
+        );
         if round_trip.await.is_some() {
             return Some(address);
         }

@@ -125,9 +125,7 @@ impl Driver {
 
     pub(super) fn start_probe(&self, name: String, group: ClusterId) {
         let probe = self.client.new_probe_of_group(group);
-        self.io
-            .background
-            .start_probe(name, probe, self.dialing.dialer(true));
+        self.io.background.start_probe(name, probe, &self.dialing);
     }
 
     pub(super) fn on_background_finished(&mut self, finished: Finished) {

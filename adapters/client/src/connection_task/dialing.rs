@@ -112,6 +112,11 @@ impl Dialing {
         }
     }
 
+    /// If the client was given an HTTP port, only those ports may be open at the other servers too.
+    pub(super) fn uses_http_ports(&self) -> bool {
+        self.has_seen_tls && self.native.iter().any(|(given, native)| given != native)
+    }
+
     /// Connects in the way that earlier answers at this address have shown.
     pub(super) fn connect(&self, address: &str, is_learned: bool) -> BoxFuture<io::Result<Stream>> {
         let native = self
@@ -121,6 +126,7 @@ impl Dialing {
             .cloned();
         let address = address.to_owned();
         let dialer = self.dialer(is_learned);
+        let uses_http_ports = self.uses_http_ports();
         Box::pin(async move {
             match native {
                 Some(native) => {
@@ -128,6 +134,7 @@ impl Dialing {
                         .dial_beside_http(&address, &native, CONNECT_TIMEOUT)
                         .await
                 }
+                None if is_learned => dial_learned(&dialer, &address, uses_http_ports).await,
                 None => dialer.dial_endpoint(&address, CONNECT_TIMEOUT).await,
             }
         })
@@ -207,5 +214,28 @@ impl Dialing {
             .map_or_else(|| address.clone(), ToString::to_string);
         self.native.insert(address.clone(), native);
         beside.map(|_| address)
+    }
+}
+
+/// Connects to the native port of a member, or with `uses_http_ports` through a tunnel at the port before it.
+pub(super) async fn dial_learned(
+    dialer: &Dialer,
+    native: &str,
+    uses_http_ports: bool,
+) -> io::Result<Stream> {
+    let http_address = || {
+        let (host, port) = native.rsplit_once(':')?;
+        Some(format!(
+            "{host}:{}",
+            port.parse::<u16>().ok()?.checked_sub(1)?
+        ))
+    };
+    match http_address().filter(|_| uses_http_ports) {
+        Some(http) => {
+            dialer
+                .dial_beside_http(&http, native, CONNECT_TIMEOUT)
+                .await
+        }
+        None => dialer.dial(native, CONNECT_TIMEOUT).await,
     }
 }

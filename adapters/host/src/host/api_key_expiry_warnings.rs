@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::shell_quote;
-use tenure_core::config::{ConfigVersion, KeyHash};
+use tenure_core::config::{ConfigVersion, KeyHash, KeyUsage};
 use tenure_core::node::NodeView;
 use tenure_rt::clock;
 
@@ -29,6 +29,7 @@ impl KeyExpiryWarnings {
         &mut self,
         view: &NodeView<'_>,
         now: HostTime,
+        usage: impl FnOnce() -> KeyUsage,
         ends: &IntGauge,
         soon: &IntGauge,
     ) {
@@ -37,8 +38,13 @@ impl KeyExpiryWarnings {
         if now < self.check_at && mark == self.config_version {
             return;
         }
-        (self.check_at, self.config_version) = (now.plus(CHECK_EVERY), mark);
-        let mut keys = shared.rights().keys_in_use(view.time);
+        self.check_at = now.plus(CHECK_EVERY);
+        self.config_version = mark;
+        let usage = usage();
+        let time_of_day = clock::time_of_day();
+        let mut keys = shared
+            .rights()
+            .keys_in_use(view.time, |key| usage.is_in_use(key, time_of_day));
         let first = keys.iter().map(|key| key.until).min();
         let first = first.map(|until| clock::since_1970() + until.since(view.time));
         ends.set(to_gauge_value(first.unwrap_or_default().as_secs()));

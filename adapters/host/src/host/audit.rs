@@ -24,7 +24,7 @@ pub(super) struct AuditLog {
 impl AuditLog {
     pub(super) fn log(&self, audited: &AuditRecord, now: HostTime) {
         let lines = match audited.finding {
-            AuditReason::Refused(_) | AuditReason::Waived(_) | AuditReason::Unknown(_) => {
+            AuditReason::Refused(_) | AuditReason::Waived(_) | AuditReason::Unknown(..) => {
                 &self.refusals
             }
             // The log's level omits these lines, so none of them counts as left out.
@@ -87,7 +87,7 @@ fn log_audit_line(audited: &AuditRecord) {
             refused_lock_key(it),
             Some(&it.zone),
         ),
-        AuditReason::Unknown(_) => (None, None, None, None),
+        AuditReason::Unknown(_, user) => (user.as_ref(), None, None, None),
         AuditReason::Allowed {
             user,
             verb,
@@ -102,7 +102,7 @@ fn log_audit_line(audited: &AuditRecord) {
             "allowed without an API key, which a port with TLS requires".to_owned()
         }
         AuditReason::Waived(reason) => format!("allowed, but refused once rights are on: {reason}"),
-        AuditReason::Unknown(reason) => format!("refused: {reason}"),
+        AuditReason::Unknown(reason, _) => format!("refused: {reason}"),
         AuditReason::Allowed { .. } => {
             return tracing::info!(target: "audit", user, from, verb, lock, zone, request, "allowed");
         }
@@ -136,6 +136,8 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
             None => format!("{user} has a new API key"),
             Some(right) => format!("{user} has a new API key, and may {}", may(right)),
         },
+        Change::SetApiKey { user, .. } => format!("{user} has a new or extended API key"),
+        Change::RemoveApiKey { user, .. } => format!("an API key of {user} was removed"),
         Change::Allow(rule) => format!("{} may {}", rule.user, may(&rule.right)),
         Change::Disallow(rule) => format!("{} may no longer {}", rule.user, may(&rule.right)),
         Change::RemoveUser(user) => format!("{user} was removed"),

@@ -5,6 +5,7 @@ use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::tunnel::answer_upgrade;
 use crate::api::{csrf, openapi, openapi_viewer};
+use crate::client::KEY_EXPIRES_IN;
 use crate::context::field_warnings;
 use crate::context::forwarding::{
     add_group_header, add_owner_header, check_group_header, is_home_scoped, original_source,
@@ -150,9 +151,11 @@ impl Router {
         let mut owner = None;
         let mut is_forwarded = false;
         let mut members = None;
+        let mut principal = None;
         let answered = match self.route(request, source, trace, &mut members).await {
             Ok(RouteOutcome::Operation(operation, context, body, groups)) => {
                 let certificate = context.client_certificate();
+                principal = Some(context.principal());
                 owner = groups.other_owner();
                 is_forwarded = context.is_forwarded();
                 select! { biased;
@@ -184,6 +187,13 @@ impl Router {
             && state.config.accepts(client, |_, _| true)
         {
             add_member_list(&mut response, list);
+        }
+        if let (Self::Ready(state), Some(key @ Principal::Key(_))) = (&self, principal)
+            && let Some(left) = state.config.record_key_use(key)
+        {
+            response
+                .headers_mut()
+                .insert(KEY_EXPIRES_IN, left.as_secs().into());
         }
         strip_head_response_body(response, is_head)
     }

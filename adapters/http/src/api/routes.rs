@@ -6,6 +6,7 @@ use crate::api::operation::ResponseFormat::{
 };
 use crate::api::operation::{ApiOperation, operations, schema_for};
 use crate::client::BINARY;
+use crate::handlers::api_keys;
 use crate::handlers::bookings::{self, CancelledBookingBody};
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::change::MarkBody;
@@ -344,7 +345,7 @@ operations! {
     GET "/v1/me" showMe, users::show_current_user => Json(schema_for::<MeBody>),
         "Show your own user", "Shows the user of this request's API key, with its permissions.";
     GET "/v1/users" listUsers, users::list => Json(schema_for::<UsersBody>),
-        "List the users", "Lists the users with their permissions, and when their API keys expire.";
+        "List the users", "Lists the users with their permissions, and when their API keys expire and were last used.";
     POST "/v1/users" addUser, users::add => Json(schema_for::<NewKeyBody>),
         "Add a user", "Adds a user, with the permission `right` in `zone`. The response has the user's API key, which is never shown again.",
         headers: CHANGES, required: &["user"], in_example: &["right"], error_codes: &[codes::UNKNOWN_ZONE];
@@ -354,6 +355,12 @@ operations! {
     POST "/v1/users/{user}:key" giveKey, users::add_api_key => Json(schema_for::<NewKeyBody>),
         "Create another API key for a user", "The user's other API keys stay valid, except with `only`.",
         headers: CHANGES, in_example: &["only"], error_codes: &[codes::NOT_FOUND];
+    PUT "/v1/api-keys/{key_id}" setApiKey, api_keys::put => Json(schema_for::<MarkBody>),
+        "Extend or add an API key", "The key is valid for `ttl` from this request on, even if it has expired. With `user` and a whole ID, this adds a key from `tenure api-key`.",
+        headers: CHANGES, in_example: &["user", "ttl"], error_codes: &[codes::NOT_FOUND];
+    DELETE "/v1/api-keys/{key_id}" removeApiKey, api_keys::remove => Json(schema_for::<MarkBody>),
+        "Remove an API key", "The key becomes invalid at once, and cannot be added again.",
+        headers: CHANGES, error_codes: &[codes::NOT_FOUND];
     POST "/v1/users/{user}:allow" allowUser, users::add_right => Json(schema_for::<MarkBody>),
         "Give a user a permission",
         "Adds a permission in the zone `default`, or in `zone`; `*` means all zones. If the user already has the permission, `max_locks` and `rate` change its quotas.",

@@ -232,6 +232,13 @@ pub(crate) enum ChangeBody<'a> {
     RemoveZone {
         name: &'a str,
     },
+    SetApiKey {
+        user: &'a str,
+        ttl_ms: u64,
+    },
+    RemoveApiKey {
+        user: &'a str,
+    },
     RemoveUser {
         user: &'a str,
     },
@@ -296,10 +303,10 @@ impl<'a> ChangeBody<'a> {
                 by: MemberBody::of(new),
             },
             Change::Invite {
-                secret_hash: _,
                 role,
                 approve,
                 ttl_ms,
+                ..
             } => Self::Invite {
                 role: role_name(*role),
                 approve: *approve,
@@ -333,6 +340,11 @@ impl<'a> ChangeBody<'a> {
                 ttl_ms: *ttl_ms,
                 allow: right.as_ref().map(|right| RightBody::of(shared, right)),
             },
+            Change::SetApiKey { user, ttl_ms, .. } => Self::SetApiKey {
+                user,
+                ttl_ms: *ttl_ms,
+            },
+            Change::RemoveApiKey { user, .. } => Self::RemoveApiKey { user },
             Change::Allow(rule) => Self::Allow(RuleBody::of(shared, rule)),
             Change::Disallow(rule) => Self::Disallow(RuleBody::of(shared, rule)),
             Change::RemoveZone(name, _) => Self::RemoveZone { name },

@@ -375,7 +375,7 @@ fn check_joiner_level(context: &Context, known: Option<u8>) -> Result<(), Proble
         return Ok(());
     }
     let detail = format!(
-        "the cluster needs level {needed}, which the joining server does not know: install a newer version of Tenure on it"
+        "the cluster needs level {needed}, which the joining server does not know: install a newer version of Tenure on it, or remove its TENURE_MAX_LEVEL"
     );
     Err(Problem::for_field(codes::CONFIG_UNFIT, "level", detail))
 }

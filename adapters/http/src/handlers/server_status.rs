@@ -46,6 +46,8 @@ documents! {
         level?: Option<u64> = Some(numbers.integer_value("tenure_level")).filter(|level| *level > 0),
         /// The highest level that its program knows.
         program_level?: Option<u16> = Some(Level::LATEST.get()),
+        /// Its `TENURE_MAX_LEVEL`, if that keeps the cluster below `program_level`.
+        max_level?: Option<u16> = Some(state.config.max_level()).filter(|it| *it < Level::LATEST).map(Level::get),
         state: String = String::from(match leader {
             Some(leader) if leader == config.me() => "leader",
             Some(_) => "follower",

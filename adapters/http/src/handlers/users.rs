@@ -1,9 +1,9 @@
 //! Users, their API keys and their rights.
 
 use crate::context::{Context, reply_to_problem};
+use crate::handlers::api_keys::{KEY_MS, generate_api_key};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::hex::to_hex;
-use crate::request::credentials::KEY_PREFIX;
 use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
@@ -12,18 +12,21 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::limits::API_KEY_MS_MAX;
-use tenure_core::base::time::ClusterTime;
+use tenure_core::base::time::{ClusterTime, TimeOfDay};
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::{
-    ApiKeyRecord, Change, ConfigVersion, KeyHash, Right, Rule, SharedConfig, User, UserQuota, Verb,
+    ApiKeyRecord, Change, ConfigBound, ConfigVersion, KeyHash, KeyUsage, Right, Rule, SharedConfig,
+    User, UserQuota, Verb,
 };
+use tenure_core::groups::collect_key_usage;
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::key::{format_pattern, parse_pattern};
-use tenure_rt::clock::millis;
-use tenure_rt::tls::{PinnedCertificate, TLS_KEY_MARK};
+use tenure_rt::clock::{millis, time_of_day};
+use tenure_rt::tls::PinnedCertificate;
 
 requests! {
     NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
@@ -31,16 +34,37 @@ requests! {
     RightParams { right, zone, max_locks, rate, by }
 }
 
-/// The default validity of an API key: a year.
-const KEY_MS: u64 = 365 * 24 * 3_600_000;
+/// What the list of users needs beside the configuration.
+pub(crate) struct KeyFacts {
+    now: ClusterTime,
+    time_of_day: TimeOfDay,
+    level: Level,
+    keyring: Keyring,
+    usage: KeyUsage,
+    is_usage_complete: bool,
+}
 
 documents! {
     /// All users with their rights.
-    pub struct UsersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime, keyring: &Keyring) {
+    pub struct UsersBody<'a> of(shared: &'a SharedConfig, keys: &KeyFacts) {
         /// How requests are handled that no rule allows. `on`: they are refused. `warn`: they are done,
         /// and logged. `off`: they are done.
         rights: Cow<'static, str> = shared.rights().enforcement().name().into(),
-        users: Vec<UserBody<'a>> = user_bodies(shared, now, keyring),
+        users: Vec<UserBody<'a>> = user_bodies(shared, keys),
+        /// Some server has not reported, so an API key may have been used later than `idle_ms` says.
+        usage_incomplete?: bool = !keys.is_usage_complete,
+        /// The first 16 digits of the `id` of each API key that was removed. These cannot be added again.
+        withdrawn_keys?: Vec<String> = shared.rights().withdrawn_keys().iter().map(|it| to_hex(it)).collect(),
+        /// The bounds of the configuration. Servers before version 0.5 omit them.
+        bounds?: Vec<BoundBody> = shared.bounds_at(keys.level).map(BoundBody::of).into(),
+    }
+
+    /// A bound of the configuration.
+    pub struct BoundBody of(bound: ConfigBound) {
+        /// `permissions`, `api_keys`, `zones`, or the `bytes` of all these.
+        name: String = bound.name.to_owned(),
+        used: usize = bound.used,
+        max: usize = bound.max,
     }
 
     /// A user. A name with `*` at the end stands for all users whose names begin like this.
@@ -51,17 +75,24 @@ documents! {
     }
 
     /// An API key. The servers store only its hash.
-    pub struct KeyBody of(key: &ApiKeyRecord, ends_soon: bool, now: ClusterTime, keyring: &Keyring) {
+    pub struct KeyBody of(key: &ApiKeyRecord, ends_soon: bool, facts: &KeyFacts) {
         /// The first digits of its SHA-256.
         hash: String = to_hex(&key.hash.0[..4]),
+        /// Its whole hash, by which a file of `tenure apply` names it. Absent below level 6.
+        id?: Option<String> = (facts.level >= Level::VERSION_0_5).then(|| to_hex(&key.hash.0)),
+        /// The time since a client last sent it, also after it has expired. Absent if no use is known.
+        idle_ms?: Option<u64> = facts.usage.idle_time(key, facts.time_of_day).map(millis),
+        /// It has expired, and a client has sent it since then, in the last eight days.
+        refused?: bool = facts.usage.is_sent_after_expiry(key, facts.now, facts.time_of_day),
         /// The time until the key expires. 0 if it has expired.
-        remaining_ms: u64 = millis(key.until.since(now)),
-        /// The key is in the last third of its life and its last 30 days, and its user has no newer one that lasts longer.
+        remaining_ms: u64 = millis(key.until.since(facts.now)),
+        /// The key is in the last third of its life and its last 30 days. If its user has a newer one that lasts
+        /// longer, it must also have been used in the last eight days.
         ends_soon?: bool,
         /// The key names another authority than the one that signs. It ends with the old token key.
-        old?: bool = !key.hash.names(&keyring.signer),
+        old?: bool = !key.hash.names(&facts.keyring.signer),
         /// The key does not work, because the servers no longer have its token key.
-        revoked?: bool = keyring.has_revoked(key),
+        revoked?: bool = facts.keyring.has_revoked(key.hash),
     }
 
     /// A right that a rule gives.
@@ -128,22 +159,22 @@ fn visible_zones(shared: &SharedConfig, name: &str) -> Vec<String> {
 }
 
 /// The users that have an API key or a rule, sorted by name.
-fn user_bodies<'a>(
-    shared: &'a SharedConfig,
-    now: ClusterTime,
-    keyring: &Keyring,
-) -> Vec<UserBody<'a>> {
-    let ending = shared.rights().keys_in_use(now).into_iter();
+fn user_bodies<'a>(shared: &'a SharedConfig, facts: &KeyFacts) -> Vec<UserBody<'a>> {
+    let ending = shared
+        .rights()
+        .keys_in_use(facts.now, |key| {
+            facts.usage.is_in_use(key, facts.time_of_day)
+        })
+        .into_iter();
     let ending = ending
-        .filter(|key| key.is_expiring_soon(now))
+        .filter(|key| key.is_expiring_soon(facts.now))
         .map(|key| key.hash);
     let ending: BTreeSet<KeyHash> = ending.collect();
     let mut users = BTreeMap::new();
     for key in shared.rights().keys() {
         let user = users.entry(&*key.user).or_insert(UserBody::of(&key.user));
         let ends_soon = ending.contains(&key.hash);
-        user.api_keys
-            .push(KeyBody::of(key, ends_soon, now, keyring));
+        user.api_keys.push(KeyBody::of(key, ends_soon, facts));
     }
     for rule in shared.rights().rules() {
         let user = users.entry(&*rule.user).or_insert(UserBody::of(&rule.user));
@@ -155,7 +186,22 @@ fn user_bodies<'a>(
 pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
-    let body = UsersBody::of(&shared, now, &context.state().keyring.current());
+    let state = context.state();
+    let mut is_usage_complete = shared.rights().keys().is_empty();
+    if !is_usage_complete && !is_stale {
+        let collected = Box::pin(collect_key_usage(state, &shared)).await;
+        state.config.merge_key_usage(collected.usage);
+        is_usage_complete = collected.is_complete;
+    }
+    let facts = KeyFacts {
+        now,
+        time_of_day: time_of_day(),
+        level: state.config.stored_level(),
+        keyring: state.keyring.current(),
+        usage: state.config.key_usage(),
+        is_usage_complete,
+    };
+    let body = UsersBody::of(&shared, &facts);
     Ok(add_header_if_stale(
         response_with_version_etag(shared.version(), slot, &body),
         is_stale,
@@ -347,7 +393,11 @@ async fn issue_credential(
         let (stored, pem) = generate_certificate(&keyring, &user, ttl_ms)?;
         (stored, None, Some(pem))
     } else {
-        let api_key = generate_api_key(&keyring)?;
+        let api_key =
+            generate_api_key(&keyring.authority, keyring.cluster.is_some()).map_err(|error| {
+                tracing::error!(%error, "the system has no random numbers for an API key");
+                Problem::from_failure(&Failure::Busy)
+            })?;
         (KeyHash::of(&api_key), Some(api_key), None)
     };
     let change = |shared: &SharedConfig| {
@@ -381,19 +431,4 @@ fn generate_certificate(
         Problem::from_failure(&Failure::Busy)
     })?;
     Ok((new.hash, new.pem + &cluster.certificate))
-}
-
-/// Draws an API key. It contains the ID of the cluster, by which a client recognizes the servers for
-/// which it is meant. A mark tells the client if they use TLS, and leaves 96 random bits.
-fn generate_api_key(keyring: &Keyring) -> Result<String, Problem> {
-    let mut secret = [0; 16];
-    getrandom::fill(&mut secret).map_err(|error| {
-        tracing::error!(%error, "the system has no random numbers for an API key");
-        Problem::from_failure(&Failure::Busy)
-    })?;
-    let mut secret = to_hex(&secret);
-    if keyring.cluster.is_some() {
-        secret.replace_range(..TLS_KEY_MARK.len(), TLS_KEY_MARK);
-    }
-    Ok(format!("{KEY_PREFIX}{secret}_{}", keyring.authority))
 }

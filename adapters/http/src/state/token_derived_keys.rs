@@ -2,7 +2,7 @@
 
 use crate::response::receipt::ReceiptSigner;
 use std::sync::Arc;
-use tenure_core::config::ApiKeyRecord;
+use tenure_core::config::KeyHash;
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::sync::watch;
 
@@ -75,8 +75,8 @@ impl Keyring {
 
     /// Whether an API key belongs to a token key that this server has dropped, or never had. During a
     /// rotation this counts no key.
-    pub(crate) fn has_revoked(&self, key: &ApiKeyRecord) -> bool {
-        self.second_key_role.is_none() && !key.hash.names(&self.signer)
+    pub(crate) fn has_revoked(&self, key: KeyHash) -> bool {
+        self.second_key_role.is_none() && !key.names(&self.signer)
     }
 
     pub(crate) fn receipt_signer(&self) -> Option<&ReceiptSigner> {

@@ -71,10 +71,11 @@ rows! {
     "A move": MOVE_ZONES_MAX, MOVE_PAUSE_MS_MAX;
     "Permissions of all users": RULES_MAX;
     "API keys": API_KEYS_MAX, API_KEY_MS_MAX;
+    "Removed API keys that cannot be added again": WITHDRAWN_KEYS_MAX;
     "Open invitations": INVITES_MAX, INVITE_MS_MAX;
     "A server's address": ADDRESS_BYTES_MAX;
     "A server's location": LOCATION_BYTES_MAX;
-    "The shared configuration": CONFIG_BYTES_MAX, CONFIG_HISTORY_BYTES;
+    "The shared configuration": CONFIG_CONTENT_BYTES_MAX;
     "A body": BODY_BYTES_MAX, ITEM_BODY_BYTES_MAX;
     "The time to send a body": BODY_TIMEOUT.as_millis();
     "The time until open requests fail, if the server is cut off": CUT_OFF_NOTICE.as_millis();

@@ -134,6 +134,9 @@ pub(super) async fn world_of_examples() -> (World, BTreeMap<&'static str, String
         let user = format!("/v1/users?user={user}&right=lock%20deploy/*");
         assert_eq!(world.post(&user).await.status, StatusCode::OK);
     }
+    let key =
+        "/v1/api-keys/5f0c81d27e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b20cd20cd?user=ci";
+    assert_eq!(world.request(Method::PUT, key, &[], "").await.status, 200);
     let join = "peer=127.0.0.1:7642&client=127.0.0.1:7641&http=127.0.0.1:7640";
     let invitation = world
         .post("/v1/members:invite?approve=true")

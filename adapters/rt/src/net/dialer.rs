@@ -207,7 +207,7 @@ impl Dialer {
             on_open();
             return start_tls(socket, tls, timeout).await;
         }
-        first_connected(&look_up(name).await?, timeout, |it| {
+        first_connected(&resolve_with_timeout(name).await?, timeout, |it| {
             self.connect_and_report(it, on_open)
         })
         .await
@@ -239,7 +239,7 @@ pub(super) async fn within<T>(
         .ok_or(io::ErrorKind::TimedOut)?
 }
 
-async fn look_up(name: &str) -> io::Result<Vec<SocketAddr>> {
+async fn resolve_with_timeout(name: &str) -> io::Result<Vec<SocketAddr>> {
     let found = clock::timeout(LOOKUP_TIMEOUT, resolve_all(name)).await;
     found.ok_or_else(|| io::Error::new(io::ErrorKind::TimedOut, "no name server answers"))?
 }
@@ -261,7 +261,7 @@ pub(crate) async fn first_connected<T, F: Future<Output = io::Result<T>>>(
 }
 
 pub(super) async fn dial_socket(name: &str, timeout: Duration) -> io::Result<TcpStream> {
-    first_connected(&look_up(name).await?, timeout, connect_socket).await
+    first_connected(&resolve_with_timeout(name).await?, timeout, connect_socket).await
 }
 
 async fn connect_socket(address: SocketAddr) -> io::Result<TcpStream> {

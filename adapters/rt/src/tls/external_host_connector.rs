@@ -43,3 +43,9 @@ impl Connector {
         })
     }
 }
+
+/// Whether a handshake has failed because the server presents the certificate of a CA.
+pub fn is_ca_as_server_error(error: &std::io::Error) -> bool {
+    // The TLS library gives this cause no type that could be matched.
+    error.to_string().contains("CaUsedAsEndEntity")
+}

@@ -4,7 +4,7 @@
 //! The directory itself and the token key stay as they are: an operator may have made them, and
 //! chosen who may read them.
 
-use crate::data_dir::{last_backup_file, members_file, peers_file};
+use crate::data_dir::{key_usage_file, last_backup_file, members_file, peers_file};
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,6 +16,7 @@ const OTHERS: u32 = 0o077;
 /// Takes the rights of other accounts from the server's own files and folders in `dir`.
 pub(crate) fn restrict_to_owner(dir: &Path) {
     let own = [
+        key_usage_file::NAME,
         last_backup_file::NAME,
         members_file::NAME,
         peers_file::NAME,

@@ -11,6 +11,7 @@ use crate::server::StartError;
 use crate::settings::{Restore, Settings};
 use std::path::Path;
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, Seed};
 use tenure_core::config::{Member, SharedConfig};
 use tenure_core::groups::RestoreAttempt;
@@ -71,7 +72,7 @@ pub fn rehearse_restore(backup: Backup, dir: &Path) -> Result<(), StartError> {
         random_incarnation()?,
         &genesis,
         Some(state),
-        false,
+        Level::LATEST,
     )?;
     let seed = Seed::new(u64::from_le_bytes(random_bytes()?));
     read_full_state(DiskOpener::begin_reading(dir)?, seed)?;

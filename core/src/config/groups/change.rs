@@ -139,6 +139,10 @@ impl GroupChange {
                 step: CopyStep::RemoveZone(..),
                 ..
             } => return Level::VERSION_0_4,
+            Self::Copy {
+                step: CopyStep::ReviseApiKey { .. },
+                ..
+            } => return Level::VERSION_0_5,
             Self::Copy { step, .. } => step.needs_upgrade(),
             Self::PlanMove(plan) => plan.needs_upgrade(),
             Self::Move(_, step) => step.needs_upgrade(),

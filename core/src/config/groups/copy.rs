@@ -15,9 +15,9 @@ use crate::base::limits::API_KEY_MS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::shared::check_zone_name;
 use crate::config::{
-    Access, ChangeConflict, Enforcement, KeyHash, Rights, Rule, SharedConfig, Zone, check_user_name,
+    Access, ApiKeyRecord, ChangeConflict, Enforcement, KeyHash, Rights, Rule, SharedConfig, Zone,
+    check_user_name,
 };
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::NonZeroU32;
@@ -79,6 +79,15 @@ pub enum CopyStep {
     },
     /// Remove a zone, which has granted no higher fence.
     RemoveZone(ZoneId, Fence),
+    /// Change when an API key expires, because an admin has.
+    ReviseApiKey {
+        /// SHA-256 of the key.
+        hash: KeyHash,
+        /// How long it is still valid.
+        ttl_ms: u64,
+        /// How often admins have changed that.
+        revision: u32,
+    },
 }
 
 /// By how much an API key may outlast that of home. The times are read at different moments.
@@ -93,6 +102,7 @@ impl CopyStep {
             | Self::Allow(_)
             | Self::ApiKey { .. }
             | Self::ShortenApiKey { .. }
+            | Self::ReviseApiKey { .. }
             | Self::Enforce(_) => true,
             Self::RemoveGroup(_)
             | Self::Group(..)
@@ -120,7 +130,9 @@ impl CopyStep {
             Self::Move(_) => Err("only its source knows the pause of a move"),
             Self::Servers(_, change) => change.check(),
             Self::Zone { zone, .. } => check_zone_name(&zone.name),
-            Self::ApiKey { ttl_ms, .. } | Self::ShortenApiKey { ttl_ms, .. }
+            Self::ApiKey { ttl_ms, .. }
+            | Self::ShortenApiKey { ttl_ms, .. }
+            | Self::ReviseApiKey { ttl_ms, .. }
                 if *ttl_ms > API_KEY_MS_MAX =>
             {
                 Err("an API key can last for at most ten years")
@@ -132,28 +144,38 @@ impl CopyStep {
             | Self::Done
             | Self::Extension(_)
             | Self::RemoveZone(..)
-            | Self::ShortenApiKey { .. } => Ok(()),
+            | Self::ShortenApiKey { .. }
+            | Self::ReviseApiKey { .. } => Ok(()),
         }
     }
 }
 
-/// A certificate may be registered again, for another user.
-fn keys_with_users(rights: &Rights) -> BTreeSet<(KeyHash, &str)> {
-    rights
-        .keys()
+/// The items of `list` after the beginning that it shares with `other`. Lists mostly grow at their ends,
+/// so this saves a search for each item at each step.
+fn after_common_start<'a, T>(
+    list: &'a [T],
+    other: &[T],
+    is_same: impl Fn(&T, &T) -> bool,
+) -> impl Iterator<Item = &'a T> {
+    let common = list
         .iter()
-        .map(|key| (key.hash, &*key.user))
-        .collect()
+        .zip(other)
+        .take_while(|(one, two)| is_same(one, two));
+    list.iter().skip(common.count())
+}
+
+/// The oldest API key of `rights` that `other` lacks.
+fn first_key_missing_in<'a>(other: &Rights, rights: &'a Rights) -> Option<&'a ApiKeyRecord> {
+    after_common_start(rights.keys(), other.keys(), |one, two| {
+        one.hash == two.hash && one.user == two.user
+    })
+    .find(|key| !other.has_api_key(key))
 }
 
 fn next_removal(own: &Rights, home: &Rights) -> Option<CopyStep> {
-    let valid = keys_with_users(home);
-    let key = own
-        .keys()
-        .iter()
-        .find(|key| !valid.contains(&(key.hash, &key.user)));
+    let key = first_key_missing_in(home, own);
     key.map(|key| CopyStep::RemoveApiKey(key.hash)).or_else(|| {
-        let mut rules = own.rules().iter();
+        let mut rules = after_common_start(own.rules(), home.rules(), Rule::eq);
         let rule = rules.find(|rule| home.find_equivalent_rule(rule).is_none())?;
         Some(CopyStep::Disallow(rule.clone()))
     })
@@ -170,9 +192,8 @@ fn next_shortening(
     home: &Rights,
     home_time: ClusterTime,
 ) -> Option<CopyStep> {
-    let expiries = BTreeMap::from_iter(home.keys().iter().map(|key| (key.hash, key.until)));
     own.keys().iter().find_map(|key| {
-        let left = expiries.get(&key.hash)?.since(home_time);
+        let left = home.find_api_key(key.hash)?.until.since(home_time);
         let is_too_long = key.until.since(own_time) > left + KEY_EXPIRY_TOLERANCE;
         is_too_long.then(|| CopyStep::ShortenApiKey {
             hash: key.hash,
@@ -182,19 +203,26 @@ fn next_shortening(
 }
 
 fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<CopyStep> {
-    if let Some(rule) = home.rules().iter().find(|rule| !own.rules().contains(rule)) {
+    let mut rules = after_common_start(home.rules(), own.rules(), Rule::eq);
+    if let Some(rule) = rules.find(|rule| own.find_equivalent_rule(rule) != Some(rule)) {
         return Some(CopyStep::Allow(rule.clone()));
     }
-    let known = keys_with_users(own);
-    if let Some(key) = home
-        .keys()
-        .iter()
-        .find(|key| !known.contains(&(key.hash, &key.user)))
-    {
+    if let Some(key) = first_key_missing_in(own, home) {
         return Some(CopyStep::ApiKey {
             user: key.user.clone(),
             hash: key.hash,
             ttl_ms: to_key_ttl_ms(key.until.since(home_time)),
+        });
+    }
+    let is_revised = |key: &&ApiKeyRecord| {
+        own.find_api_key(key.hash)
+            .is_some_and(|it| it.revision != key.revision)
+    };
+    if let Some(key) = home.keys().iter().find(is_revised) {
+        return Some(CopyStep::ReviseApiKey {
+            hash: key.hash,
+            ttl_ms: to_key_ttl_ms(key.until.since(home_time)),
+            revision: key.revision,
         });
     }
     let enforcement = home.enforcement();
@@ -274,6 +302,7 @@ impl SharedConfig {
             return Err(ChangeConflict::OutdatedCopy);
         }
         directory.copying = from;
+        let expiry = |ttl_ms: &u64| stamp.plus(Duration::from_millis(*ttl_ms));
         match step {
             CopyStep::RemoveApiKey(hash) => self.rights.remove_api_key(*hash),
             CopyStep::Disallow(rule) => self.rights.remove_rule(rule)?,
@@ -311,16 +340,21 @@ impl SharedConfig {
             }
             CopyStep::Allow(rule) => self.add_access_rule(rule)?,
             CopyStep::ApiKey { user, hash, ttl_ms } => {
-                self.rights
-                    .add_api_key((user, *hash), (stamp, *ttl_ms), false)?;
+                self.rights.add_api_key(user, *hash, expiry(ttl_ms), false);
             }
             CopyStep::Enforce(enforcement) => self.rights.set_enforcement(*enforcement),
             CopyStep::Done => directory.copied = from,
             CopyStep::Extension(extension) => directory.extension = Some(*extension),
             CopyStep::ShortenApiKey { hash, ttl_ms } => {
-                let until = stamp.plus(Duration::from_millis(*ttl_ms));
-                self.rights.shorten_api_key(*hash, until);
+                self.rights.shorten_api_key(*hash, expiry(ttl_ms));
             }
+            CopyStep::ReviseApiKey {
+                hash,
+                ttl_ms,
+                revision,
+            } => self
+                .rights
+                .revise_api_key(*hash, *revision, stamp, expiry(ttl_ms)),
         }
         // A step comes from another cluster, and must leave a configuration that can be read again.
         let valid = self.validate(self.zones.len());

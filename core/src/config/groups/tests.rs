@@ -283,7 +283,7 @@ fn an_api_key_keeps_its_remaining_time_whatever_the_agreed_times_are() {
     );
 }
 
-const KINDS: u8 = 8;
+const KINDS: u8 = 10;
 
 fn users_or_zones_change(kind: u8, number: u8) -> Change {
     let (user, name) = (
@@ -320,6 +320,15 @@ fn users_or_zones_change(kind: u8, number: u8) -> Change {
             name,
             rate: NonZeroU32::new(u32::from(number % 2)),
         },
+        8 => Change::SetApiKey {
+            user,
+            hash: KeyHash([100 + number % 3; 32]),
+            ttl_ms: HOUR_MS * u64::from(number),
+        },
+        9 => Change::RemoveApiKey {
+            user,
+            hash: KeyHash([100 + number % 3; 32]),
+        },
         _ => Change::Enforce([Enforcement::On, Enforcement::Off][usize::from(number % 2)]),
     }
 }
@@ -338,7 +347,7 @@ proptest! {
         }
         copy(&mut perth, &home, 1000);
         let content = |it: &SharedConfig| {
-            let keys = BTreeSet::from_iter(it.rights.keys().iter().map(|key| (key.hash, key.user.clone())));
+            let keys = BTreeSet::from_iter(it.rights.keys().iter().map(|key| (key.hash, key.user.clone(), key.revision)));
             let rules = BTreeSet::from_iter(it.rights.rules().iter().map(|rule| rule.user.clone()));
             (keys, rules, it.rights.enforcement(), it.zones.clone(), it.restricted.clone(), it.rates.clone())
         };

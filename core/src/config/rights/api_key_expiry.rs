@@ -1,9 +1,12 @@
 //! API keys that expire soon, so that their users can replace them in time.
 
+use super::principal::HumanDuration;
 use super::{ApiKeyRecord, Rights};
 use crate::base::time::ClusterTime;
 use crate::config::SharedConfig;
 use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -18,16 +21,32 @@ impl ApiKeyRecord {
         let warning_secs = self.warning_secs.unwrap_or(WARNING_SECS_MAX);
         self.until.since(now) <= Duration::from_secs(warning_secs.into())
     }
+
+    pub(super) fn fit_warning_to_life(&mut self, now: ClusterTime) {
+        let third = u32::try_from(self.until.since(now).as_secs() / 3).unwrap_or(u32::MAX);
+        self.warning_secs = (third < WARNING_SECS_MAX).then(|| third.max(WARNING_SECS_MIN));
+    }
+}
+
+/// The warning for a client whose API key has this time left.
+pub fn key_expiry_warning(left: Duration) -> String {
+    format!(
+        "the API key expires in {}: ask an admin for a new one, or to extend it",
+        HumanDuration(left)
+    )
 }
 
 impl SharedConfig {
     /// Fits the warning to the life of a key that the change after `before` has added `now`, if any.
     pub(crate) fn set_warning_of_new_key(&mut self, before: &Self, now: ClusterTime) {
-        if let Some(key) = self.rights.keys.last_mut()
-            && before.rights.keys.iter().all(|it| it.hash != key.hash)
+        if self
+            .rights
+            .keys
+            .last()
+            .is_some_and(|it| before.rights.find_api_key(it.hash).is_none())
+            && let Some(key) = self.rights.keys.unencoded_fields_mut().last_mut()
         {
-            let third = u32::try_from(key.until.since(now).as_secs() / 3).unwrap_or(u32::MAX);
-            key.warning_secs = (third < WARNING_SECS_MAX).then(|| third.max(WARNING_SECS_MIN));
+            key.fit_warning_to_life(now);
         }
     }
 
@@ -46,7 +65,7 @@ impl Rights {
     }
 
     pub(in crate::config) fn set_key_warnings(&mut self, warnings: &[Option<u32>]) {
-        for (index, key) in self.keys.iter_mut().enumerate() {
+        for (index, key) in self.keys.unencoded_fields_mut().iter_mut().enumerate() {
             key.warning_secs = warnings.get(index).copied().flatten();
         }
     }
@@ -65,22 +84,26 @@ impl Rights {
         is_accepted: impl Fn(&ApiKeyRecord) -> bool,
     ) -> Vec<&str> {
         let mut has_working_key = BTreeMap::<&str, bool>::new();
-        for key in &self.keys {
+        for key in self.keys() {
             *has_working_key.entry(&key.user).or_default() |= key.until > now && is_accepted(key);
         }
         has_working_key.retain(|_, works| !*works);
         has_working_key.into_keys().collect()
     }
 
-    /// The API keys that are valid and in use. It omits keys whose user has a newer one that lasts
-    /// longer, since clients are to use that.
-    pub fn keys_in_use(&self, now: ClusterTime) -> Vec<&ApiKeyRecord> {
+    /// The valid API keys on which clients may depend. If a user has a newer key that lasts longer, the
+    /// older one counts only while `is_still_sent` says so.
+    pub fn keys_in_use(
+        &self,
+        now: ClusterTime,
+        is_still_sent: impl Fn(&ApiKeyRecord) -> bool,
+    ) -> Vec<&ApiKeyRecord> {
         let mut newer = BTreeMap::<&str, ClusterTime>::new();
         let mut in_use = Vec::new();
         for key in self.keys.iter().rev().filter(|key| key.until > now) {
             let longest = newer.entry(&key.user).or_default();
-            if key.until >= *longest {
-                *longest = key.until;
+            if key.until >= *longest || is_still_sent(key) {
+                *longest = key.until.max(*longest);
                 in_use.push(key);
             }
         }

@@ -1,6 +1,6 @@
 //! Finds the locks that a user's rights cover. `node::rights` decides by it about each request.
 
-use super::{Enforcement, Locks, ROOT, Right, Rights, Rule, SERVER, User, Verb};
+use super::{Enforcement, Locks, ROOT, Right, Rights, SERVER, User, Verb};
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::ZoneId;
 use alloc::vec::Vec;
@@ -92,10 +92,6 @@ impl PermittedLocks<'_> {
 }
 
 impl Rights {
-    pub(super) fn rules_for_user(&self, user: &str) -> impl Iterator<Item = &Rule> {
-        self.rules.iter().filter(move |rule| rule.applies_to(user))
-    }
-
     /// The rights that rules give to a user.
     pub fn rights_of(&self, user: &str) -> impl Iterator<Item = &Right> {
         self.rules_for_user(user).map(|rule| &rule.right)

@@ -1,6 +1,6 @@
 //! The identity of a client, as far as the client proved it.
 
-use super::{ROOT, Rights, SERVER};
+use super::{ApiKeyRecord, ROOT, Rights, SERVER};
 use crate::base::time::ClusterTime;
 use core::fmt;
 use core::time::Duration;
@@ -102,7 +102,7 @@ pub enum Unauthenticated {
 }
 
 /// A duration for people, in the largest unit that fits.
-struct HumanDuration(Duration);
+pub(super) struct HumanDuration(pub(super) Duration);
 
 impl fmt::Display for HumanDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -117,6 +117,14 @@ impl fmt::Display for HumanDuration {
 }
 
 impl Rights {
+    /// The API key that a client has sent, which may have expired.
+    pub fn api_key_of(&self, principal: Principal) -> Option<&ApiKeyRecord> {
+        let Principal::Key(hash) = principal else {
+            return None;
+        };
+        self.find_api_key(hash)
+    }
+
     /// The user that has proved this identity, at the agreed time `now`.
     pub fn authenticate(
         &self,
@@ -132,8 +140,7 @@ impl Rights {
             Principal::Certificate(name) => return Ok(User::Named(name)),
             Principal::Key(hash) => hash,
         };
-        let key = self.keys.iter().find(|key| key.hash == hash);
-        let key = key.ok_or(Unauthenticated::UnknownKey)?;
+        let key = self.find_api_key(hash).ok_or(Unauthenticated::UnknownKey)?;
         if key.until <= now {
             let ago = now.since(key.until);
             return Err(Unauthenticated::Expired { ago });

@@ -1,13 +1,16 @@
 use super::*;
+use crate::base::feature_level::Level;
 use crate::base::ids::{ClusterId, NodeId, Slot};
 use crate::base::limits::{
     API_KEY_MS_MAX, CONFIG_BYTES_MAX, CONFIG_HISTORY_MAX, HOLDER_BYTES_MAX, ZONE_NAME_BYTES_MAX,
     ZONES_MAX,
 };
+use crate::base::time::ClusterTime;
 use crate::config::{Change, FormError, Member, Policy, Quota, Refused, SharedConfig, Zone};
 use alloc::string::ToString;
 use alloc::{format, vec};
 use core::num::NonZeroU32;
+use core::time::Duration;
 
 const GOLDEN: &str = "0307070707070707070707070707070707f7e98df9eca5a4a21901010100000000000001000764656661756c74000000000000010000000301a8cbeb94fcc3f38ee8010103616e6e100263696ab9f1eb8f7d3388f4f9d586f66e99fd54080df2c446f0e58668b09c08a16dd080d8c4bd75000002a0c1d1affc97a2db87010203616e6e110263690101076465706c6f792f0100000003ceb6cdddfeadda8c490303616e6e0f01000001010263690101076465706c6f792f01000000016ab9f1eb8f7d3388f4f9d586f66e99fd54080df2c446f0e58668b09c08a16dd002636981808cedb2ba8238";
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
@@ -21,8 +24,17 @@ fn genesis() -> SharedConfig {
 }
 
 fn try_change(shared: &SharedConfig, change: &Change) -> Result<SharedConfig, Refused> {
+    try_change_at(Level::LATEST, shared, change)
+}
+
+fn try_change_at(
+    level: Level,
+    shared: &SharedConfig,
+    change: &Change,
+) -> Result<SharedConfig, Refused> {
     let (at, seen) = (shared.version().change.get() + 1, shared.version().change);
-    shared.apply(
+    shared.apply_at_level(
+        level,
         Slot::new(at),
         ClusterTime::from_nanos(at),
         "ann",
@@ -71,7 +83,7 @@ fn key(user: &str, text: &str, is_only: bool) -> Change {
 
 fn with_rules(rules: &[Rule]) -> Rights {
     let mut rights = Rights::default();
-    rules.iter().for_each(|rule| rights.add_rule(rule).unwrap());
+    rules.iter().for_each(|rule| rights.add_rule(rule));
     rights
 }
 
@@ -317,7 +329,7 @@ fn what_is_too_long_to_be_written_is_not_believed() {
 /// configuration. The change that exceeds it is refused, and the rest can be encoded with the
 /// longest history.
 #[test]
-fn what_has_no_room_is_refused() {
+fn what_has_no_room_below_level_6_is_refused() {
     let mut shared = genesis();
     let user = |number| format!("{number:0>PRINCIPAL_BYTES_MAX$}");
     let right = Right {
@@ -326,15 +338,18 @@ fn what_has_no_room_is_refused() {
         zone: None,
         quota: UserQuota::NONE,
     };
-    for number in 0..RULES_MAX {
+    for number in 0..256 {
         let rule = Rule {
             user: user(number),
             right: right.clone(),
         };
-        shared.rights.add_rule(&rule).unwrap();
+        shared.rights.add_rule(&rule);
     }
     let one_more = Change::Allow(rule("ci", Verb::Lock, Locks::All, None));
-    assert_eq!(refused(&shared, &one_more), ChangeConflict::Rules);
+    assert_eq!(
+        try_change_at(Level::VERSION_0_4, &shared, &one_more),
+        Err(ChangeConflict::Rules.into())
+    );
     for number in 1..ZONES_MAX {
         let zone = Zone {
             name: format!("{number:0>ZONE_NAME_BYTES_MAX$}"),
@@ -350,14 +365,15 @@ fn what_has_no_room_is_refused() {
             hash: KeyHash([0xff; 32]),
             ttl_ms: API_KEY_MS_MAX,
             is_only: false,
-            right: Some(right.clone()).filter(|_| number < RULES_MAX),
+            right: Some(right.clone()).filter(|_| number < 256),
         };
         let (at, seen) = (
             shared.version().change.get() + (1 << 50),
             shared.version().change,
         );
         let by = "x".repeat(HOLDER_BYTES_MAX);
-        let next = shared.apply(
+        let next = shared.apply_at_level(
+            Level::VERSION_0_4,
             Slot::new(at),
             ClusterTime::from_nanos(1 << 62),
             &by,
@@ -368,9 +384,9 @@ fn what_has_no_room_is_refused() {
     });
     assert_eq!(last, Some(Refused::Unfit(ChangeConflict::Full)));
     assert!(shared.history().count() == CONFIG_HISTORY_MAX);
-    assert!(shared.encode().len() <= CONFIG_BYTES_MAX);
+    assert!(shared.encode().len() <= 264 << 10);
     let fewer = changed(&shared, &Change::RemoveUser(user(0)));
-    assert!(try_change(&fewer, &key("ci", "k", false)).is_ok());
+    assert!(try_change_at(Level::VERSION_0_4, &fewer, &key("ci", "k", false)).is_ok());
 }
 
 #[test]
@@ -378,17 +394,15 @@ fn a_key_in_use_is_one_that_has_not_ended_and_that_no_newer_one_replaces() {
     let day = Duration::from_hours(24);
     let at = |days| ClusterTime::ZERO.plus(day * days);
     let mut rights = Rights::default();
-    let mut add = |user, name, days: u64| {
-        let lasts = (at(0), days * 86_400_000);
-        let added = rights.add_api_key((user, KeyHash::of(name)), lasts, false);
-        assert_eq!(added, Ok(()));
+    let mut add = |user, name, days| {
+        rights.add_api_key(user, KeyHash::of(name), at(days), false);
     };
     add("ann", "ann's first", 40);
     add("ann", "ann's second", 365);
     add("bob", "bob's first", 365);
     add("bob", "bob's second", 40);
     let ends = |now| {
-        let keys = rights.keys_in_use(now).into_iter();
+        let keys = rights.keys_in_use(now, |_| false).into_iter();
         keys.filter(|key| key.is_expiring_soon(now))
             .map(|key| key.hash)
             .collect::<Vec<_>>()
@@ -511,3 +525,6 @@ fn users_of_a_service_without_limits_can_have_limits() {
         assert_eq!(found, max, "{user} {lock}");
     }
 }
+
+mod many_users;
+mod single_keys;

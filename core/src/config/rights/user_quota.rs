@@ -88,10 +88,4 @@ impl Rights {
             is_delegated: delegating_service_of(user) != user,
         }
     }
-
-    /// Whether any rule limits the number of locks.
-    pub(crate) fn has_lock_quota(&self) -> bool {
-        let mut quotas = self.rules.iter().map(|rule| rule.right.quota);
-        quotas.any(|quota| quota.locks.is_some())
-    }
 }

@@ -4,7 +4,7 @@
 use crate::base::feature_level::Level;
 use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
-use crate::config::{AdmissionRules, Change, ConfigVersion, Refused, SharedConfig};
+use crate::config::{Change, ConfigVersion, Refused, SharedConfig};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Command, Configure};
@@ -94,14 +94,9 @@ impl Machine {
             let reason = "some servers run a version before 0.3: upgrade them first";
             return Err(Refusal::Invalid { what: reason });
         }
-        let admission = match self.level >= Level::SENDER_TIME {
-            true => AdmissionRules::Strict,
-            false => AdmissionRules::Lenient,
-        };
-        let at = (origin.slot, self.stamp);
         match self
             .shared
-            .apply_with_admission_rules(admission, at, by, *expect, change)
+            .apply_at_level(self.level, origin.slot, self.stamp, by, *expect, change)
         {
             Ok(next) => Ok((next.version(), Some(next))),
             Err(Refused::Moved { now }) => {

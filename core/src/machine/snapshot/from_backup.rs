@@ -153,7 +153,9 @@ impl Machine {
         let highest_fence = self.highest_granted_fence();
         self.remove_all_departed_zones();
         let frozen_until = (!times.freeze.is_zero()).then(|| self.stamp.plus(times.freeze));
-        self.shared = shared.with_freeze(frozen_until.max(self.shared.frozen_until()));
+        let mut shared = shared.with_freeze(frozen_until.max(self.shared.frozen_until()));
+        shared.record_withdrawn_keys(&self.shared, self.level);
+        self.shared = shared;
         self.remove_all_departed_zones();
         self.end_waits_and_sessions();
         let fence = times.counter_upper_bound(highest_fence.get(), FENCES_A_SECOND)?;

@@ -35,7 +35,9 @@ impl Node {
                 return Some(Sender::Stranger);
             }
             Some(RejectReason::Failed(Failure::Forbidden(_)) | RejectReason::Answered(_)) => true,
-            Some(RejectReason::Failed(Failure::Invalid(reason))) => *reason == LEVEL_TOO_LOW,
+            Some(RejectReason::Failed(Failure::Invalid(reason))) => {
+                reason.starts_with(LEVEL_TOO_LOW)
+            }
             Some(RejectReason::Failed(Failure::NoQuorum)) => self.is_sole_voter_starting(),
             Some(_) => false,
             // Below level 6 a claim loses its pool, and most of the longest wait.

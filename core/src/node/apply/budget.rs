@@ -17,6 +17,8 @@ use core::time::Duration;
 const COMMAND_WORK: usize = 64;
 /// The bytes of an entry that are one unit of work.
 const BYTES_A_UNIT: usize = 16;
+/// A change of the configuration copies its rules or API keys. That is this work for every 256 of them.
+const RIGHTS_COPY_WORK: usize = 2048;
 /// The time to the next round. Any will do, since the host first sends what this round has produced.
 const ROUND_PAUSE: Duration = Duration::from_nanos(1);
 
@@ -76,7 +78,12 @@ impl Node {
         let before = self.total_work();
         self.apply_entry(slot, entry);
         let commands = entry.commands().count();
-        let own = (1 + commands) * COMMAND_WORK + entry.bytes().len() / BYTES_A_UNIT;
+        let mut own = (1 + commands) * COMMAND_WORK + entry.bytes().len() / BYTES_A_UNIT;
+        let shared = self.machine.shared_config();
+        if shared.version().change.get() == slot.get() {
+            own += (shared.rights().rules().len() + shared.rights().keys().len()) / 256
+                * RIGHTS_COPY_WORK;
+        }
         self.apply_progress.spent +=
             self.total_work() - before + u64::try_from(own).unwrap_or_default();
         if self.apply_progress.spent >= self.limits.queues.apply_work {

@@ -29,8 +29,8 @@ pub enum AuditReason {
     Refused(Forbidden),
     /// No rule allows it, but it was done, because rights only warn.
     Waived(Forbidden),
-    /// The API key is unknown, or has ended.
-    Unknown(Unauthenticated),
+    /// The API key is unknown, or has ended. If it has ended, the name of its user follows.
+    Unknown(Unauthenticated, Option<String>),
     /// It was allowed, and is logged because the client has the token key, or because it changes
     /// rights or makes a backup.
     Allowed {

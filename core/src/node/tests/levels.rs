@@ -119,3 +119,22 @@ fn a_server_stops_at_a_level_that_it_does_not_know() {
     let halts = [1, 2, 3].map(|node| (node, HaltReason::UnknownLevel { level }));
     assert_eq!(world.halts, halts);
 }
+
+#[test]
+fn one_server_holds_the_level_until_it_starts_without_its_maximum() {
+    let mut world = upgraded_from(Level::VERSION_0_4);
+    let held = world
+        .nodes
+        .remove(&3)
+        .unwrap()
+        .with_max_level(Level::VERSION_0_4, Fence::new(1 << 20));
+    world.nodes.insert(3, held);
+    world.run(MS * 4000);
+    assert_eq!(
+        levels(&world),
+        [(Level::VERSION_0_4, Level::VERSION_0_4); 3]
+    );
+    world.start(3);
+    world.run(MS * 4000);
+    assert_eq!(levels(&world), [(Level::LATEST, Level::LATEST); 3]);
+}

@@ -31,6 +31,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::{Buf, BytesMut};
+use core::time::Duration;
 
 /// What would become of a request that is only explained.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -270,6 +271,7 @@ pub struct ClientConnection {
     /// Whether the next request asks for the members.
     pub(super) wants_members: bool,
     member_lists: MemberListReader,
+    key_expires_in: Option<Duration>,
 }
 
 impl ClientConnection {
@@ -376,6 +378,11 @@ impl ClientConnection {
         self.member_lists.group()
     }
 
+    /// The time that the API key has left, once for each warning of the server.
+    pub const fn take_key_expiry(&mut self) -> Option<Duration> {
+        self.key_expires_in.take()
+    }
+
     /// Whether the server has said that it runs with `--dev`.
     pub const fn is_dev(&self) -> bool {
         self.member_lists.is_dev()
@@ -392,6 +399,9 @@ impl ClientConnection {
             let number = command.number;
             let kind = n::kind(number).unwrap_or(CommandRole::Reserved);
             if kind != CommandRole::Reserved {
+                if let (n::KEY_EXPIRES_IN_MS, Param::Int(ms)) = (number, command.param) {
+                    self.key_expires_in = Some(Duration::from_millis(ms));
+                }
                 self.member_lists.read(command);
                 self.registers.set(command);
             } else if command.param == Param::Nothing {

@@ -42,6 +42,10 @@ impl MemberListWriter {
         self.is_wanted = is_wanted;
     }
 
+    pub(super) const fn is_wanted(&self) -> bool {
+        self.is_wanted
+    }
+
     pub(super) const fn set_dev(&mut self, is_dev: bool) {
         self.is_dev = is_dev;
     }

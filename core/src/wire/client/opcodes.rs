@@ -225,6 +225,8 @@ schema! { numbers [commands!] {
     QUEUE_BYTES = 0x3034 Register,
     /// A random number. With it, `LIST` chooses the locks that a claim for a pool should name.
     POOL_SEED = 0x3035 Register,
+    /// Between answers, after `MEMBERS_WANTED`: the API key expires soon, in so many milliseconds.
+    KEY_EXPIRES_IN_MS = 0x3036 Register,
 
     /// Session of the request; 0: none. Stays.
     SESSION_ID = 0x4000 Register,

@@ -120,6 +120,14 @@ impl ServerConnection {
         self.member_lists.set_dev(is_dev);
     }
 
+    /// Tells the client that its API key has only this time left, if it accepts registers between answers.
+    pub fn write_key_expiry(&self, left: Duration, out: &mut BytesMut) {
+        if self.member_lists.is_wanted() {
+            let left_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
+            left_ms.put(out, n::KEY_EXPIRES_IN_MS);
+        }
+    }
+
     /// Sets the time at which the next bytes are read.
     pub const fn set_time(&mut self, now: HostTime) {
         self.proved.set_time(now);

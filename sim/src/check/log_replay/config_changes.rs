@@ -113,6 +113,8 @@ const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
         | Change::Rate { .. }
         | Change::Enforce(_)
         | Change::ApiKey { .. }
+        | Change::SetApiKey { .. }
+        | Change::RemoveApiKey { .. }
         | Change::Allow(_)
         | Change::Disallow(_)
         | Change::RemoveUser(_)

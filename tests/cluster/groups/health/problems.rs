@@ -381,6 +381,13 @@ fn zone_closed(alert: Alert) {
     alert.assert_reported(&groups, 0..1);
 }
 
+/// The bound of level 5 is reached sooner.
+fn config_full(alert: Alert) {
+    let groups = Groups::home_only(&["--max-level", "5"]);
+    groups.add_permissions(231);
+    alert.assert_reported(&groups, 0..1);
+}
+
 fn quota(alert: Alert) {
     let groups = Groups::home_only(&[]);
     groups.operate(HOME, "zone default locks=1");
@@ -525,6 +532,7 @@ problems! {
     "TenureCertificateEnds": certificate_ends,
     "TenureClocksDiffer": clocks_differ,
     "TenureConfigDiffers": config_differs,
+    "TenureConfigFull": config_full,
     "TenureCutOff": cut_off,
     "TenureDiskFull": disk_full,
     "TenureDiskLow": disk_low,

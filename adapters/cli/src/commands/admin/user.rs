@@ -12,6 +12,7 @@ use crate::output::print;
 use crate::output::response_reader::{array_or_empty, str_or_empty};
 use clap::{Args, Subcommand};
 use serde_json::Value;
+use single_key::parse_key_id;
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
@@ -27,6 +28,7 @@ pub(crate) use whoami::whoami;
 mod explain_rights;
 mod permission_table;
 mod removal;
+mod single_key;
 mod whoami;
 
 /// The subcommands of `user`.
@@ -44,7 +46,7 @@ Examples:
   tenure user add ci --allow 'lock deploy/*' --allow 'read *'
   tenure user allow ci 'lock deploy/*' --max-locks 100   # repeat a permission to change its limits")]
 pub(crate) enum UserCommand {
-    /// List the users and their permissions.
+    /// List the users, their permissions, and when their API keys expire and were last used.
     Ls(ServiceOutputArgs),
     /// Add a user, and print the API key. The key is shown only once.
     Add {
@@ -72,6 +74,25 @@ pub(crate) enum UserCommand {
         /// Invalidate the user's other API keys at once. Use it when a key has leaked.
         #[arg(long)]
         only: bool,
+        #[command(flatten)]
+        service: ServiceArgs,
+    },
+    /// Extend one API key or certificate, even if it has expired.
+    ExtendKey {
+        /// ID of the key, as `tenure user ls` shows it.
+        #[arg(value_parser = parse_key_id)]
+        id: String,
+        /// How long the key is valid after this command.
+        #[arg(long, value_name = "TIME", value_parser = parse_duration, default_value = "365d")]
+        ttl: Duration,
+        #[command(flatten)]
+        service: ServiceArgs,
+    },
+    /// Invalidate one API key or certificate, at once and for good.
+    RmKey {
+        /// ID of the key, as `tenure user ls` shows it.
+        #[arg(value_parser = parse_key_id)]
+        id: String,
         #[command(flatten)]
         service: ServiceArgs,
     },
@@ -161,6 +182,8 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             let path = format!("{}:key", user_url_path(name));
             issue_and_print_api_key(&path, form.into_iter().collect(), key, service).await
         }
+        UserCommand::ExtendKey { id, ttl, service } => single_key::extend(id, *ttl, service).await,
+        UserCommand::RmKey { id, service } => single_key::remove(id, service).await,
         UserCommand::Rm { name, service } => removal::remove_user(name, service).await,
         UserCommand::Allow {
             given,

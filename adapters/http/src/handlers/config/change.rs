@@ -9,10 +9,12 @@ use tenure_core::base::ids::Slot;
 use tenure_core::base::limits::CHANGE_TRIES;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{Change, ConfigVersion, SharedConfig};
+use tenure_core::groups::check_groups_can_copy;
 use tenure_core::node::input::{Admin, ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::Configure;
+use tenure_core::wire::codes;
 
 documents! {
     /// The version that a change has made.
@@ -86,12 +88,22 @@ impl Context {
         let mut tries_left = if expected.is_some() { 1 } else { CHANGE_TRIES };
         loop {
             tries_left -= 1;
-            let (shared, ..) = self.read_config(false).await?;
+            let (shared, _, now) = self.read_config(false).await?;
             let configure = Configure {
                 expect: expected.unwrap_or(shared.version().change),
                 by: by.clone(),
                 change: change(&shared)?,
             };
+            let level = self.state().config.stored_level();
+            Box::pin(check_groups_can_copy(
+                &self.state().groups,
+                &shared,
+                level,
+                now,
+                &configure.change,
+            ))
+            .await
+            .map_err(|error| Problem::new(codes::CONFIG_UNFIT, error.to_string()))?;
             let request = ClientRequest::Admin(Admin::Configure(configure));
             match self.submit_change(client, request).await? {
                 (Answer::Configured { mark }, slot) => return Ok((mark, slot)),

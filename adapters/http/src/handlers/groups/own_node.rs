@@ -7,7 +7,7 @@ use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ChangeId, ClusterId, ZoneId};
 use tenure_core::base::time::HostTime;
-use tenure_core::config::{Config, Member};
+use tenure_core::config::{Config, KeyUsage, Member};
 use tenure_core::groups::{GroupError, GroupState, Network, OwnNode, ServerPort};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
@@ -64,6 +64,10 @@ impl OwnNode for AppState {
 
     fn level(&self) -> Level {
         self.config.stored_level()
+    }
+
+    fn key_usage(&self) -> KeyUsage {
+        self.config.key_usage()
     }
 
     async fn ask(&self, request: ClientRequest) -> Reply {

@@ -20,8 +20,9 @@ use tenure_core::wire::codes;
 use tenure_core::wire::groups::{GroupMessage, GroupRequest};
 use tenure_rt::clock;
 
-/// The maximum size of a request: a configuration in hex digits, and a few short fields.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 2 * CONFIG_BYTES_MAX + 8192;
+/// The maximum size of a request: a configuration, and a few short fields. The smaller configurations of
+/// version 0.2 also fit in hex digits.
+pub(crate) const MESSAGE_BYTES_MAX: usize = CONFIG_BYTES_MAX + 8192;
 
 requests! {
     HexMessageParams { message }

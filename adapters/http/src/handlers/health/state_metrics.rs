@@ -5,7 +5,6 @@ use crate::context::AppState;
 use prometheus::proto::MetricFamily;
 use prometheus::{Counter, GaugeVec, Opts, Registry};
 use std::time::Duration;
-use tenure_core::base::feature_level::Level;
 use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{Access, Config, GroupStage, PlannedRole, SharedConfig};
 use tenure_core::groups::Network as _;
@@ -58,8 +57,8 @@ impl Scrape {
             help,
             clock::since_1970().as_secs_f64(),
         );
-        let help = "Highest feature level that this program supports.";
-        self.gauge("tenure_program_level", help, Level::LATEST.get());
+        let help = "Highest feature level that this program supports, or `TENURE_MAX_LEVEL`.";
+        self.gauge("tenure_program_level", help, state.config.max_level().get());
         let help = "The setting `election_timeout`, as this server uses it.";
         let timeout = config.election_timeout().get().as_secs_f64();
         self.gauge("tenure_election_timeout_seconds", help, timeout);
@@ -111,9 +110,24 @@ impl Scrape {
         self.gauge("tenure_requires_keys", help, keyring.cluster.is_some());
         let now = state.config.agreed_time();
         let rights = shared.rights();
-        let users = rights.users_without_working_key(now, |key| !keyring.has_revoked(key));
+        let users = rights.users_without_working_key(now, |key| !keyring.has_revoked(key.hash));
         let help = "Users whose API keys have all expired, or belong to a dropped token key.";
         self.gauge("tenure_users_without_key", help, users.len() as f64);
+        let help = "Expired API keys that clients have sent to this server in the last eight days.";
+        let usage = state.config.key_usage();
+        let time_of_day = clock::time_of_day();
+        let refused = rights
+            .keys()
+            .iter()
+            .filter(|key| usage.is_sent_after_expiry(key, now, time_of_day));
+        self.gauge("tenure_api_keys_refused", help, refused.count() as f64);
+        let help = "Share that is used of each bound of the configuration.";
+        let shares = self.gauges("tenure_config_used_ratio", help, &["bound"]);
+        for bound in shared.bounds_at(state.config.stored_level()) {
+            shares
+                .with_label_values(&[bound.name])
+                .set(bound.used as f64 / bound.max as f64);
+        }
     }
 
     fn add_storage(&self, state: &AppState, shared: &SharedConfig) {

@@ -130,6 +130,7 @@ macro_rules! places {
 
 places! {
     "ticket", Digits, "77", "A waiting claim: the `ticket` of an answer.";
+    "key_id", Pattern("^([0-9a-fA-F]{2}){4,32}$"), "5f0c81d2", "The `id` or the `hash` of an API key.";
     "member", Digits, "3", "The number of a server.";
     "group_name", Pattern("^[a-zA-Z0-9._-]{1,64}$"), "perth", "The name of a group of servers.";
     "name", Pattern(NAME), "per-repo", "The name of a limit.";

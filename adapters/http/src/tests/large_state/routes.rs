@@ -113,6 +113,11 @@ const CALLS: &[(Cost, &str)] = &[
     (Point, "GET /v1/users"),
     (Point, "POST /v1/users?user=ann"),
     (Point, "POST /v1/users/ann:key"),
+    (
+        Point,
+        "PUT /v1/api-keys/5f0c81d27e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b20cd20cd?user=ann",
+    ),
+    (Point, "DELETE /v1/api-keys/5f0c81d2"),
     (Point, "POST /v1/users/ann:allow?right=read%20a"),
     (Sliced, "POST /v1/users/ann:disallow?right=read%20a"),
     (Sliced, "DELETE /v1/users/ann"),

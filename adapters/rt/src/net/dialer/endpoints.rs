@@ -7,7 +7,10 @@
 use super::{Dialer, start_tls, within};
 use crate::net::routes::{Ingress, IngressState};
 use crate::net::{RouteError, Stream, tunnel};
-use crate::tls::{UNTRUSTED, is_no_tls_error, is_other_authority_error, is_other_cluster_error};
+use crate::tls::{
+    UNTRUSTED, is_ca_as_server_error, is_no_tls_error, is_other_authority_error,
+    is_other_cluster_error,
+};
 use crate::{clock, select};
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -197,8 +200,7 @@ fn explain_failed_handshake(error: &io::Error) -> io::Error {
     if is_other_cluster_error(error) {
         return io::Error::new(error.kind(), UNTRUSTED);
     }
-    // The TLS library gives this cause no type that could be matched.
-    let advice = match error.to_string().contains("CaUsedAsEndEntity") {
+    let advice = match is_ca_as_server_error(error) {
         true => {
             "the proxy presents a CA's certificate: make one with `openssl req -x509 -addext basicConstraints=CA:FALSE`"
         }

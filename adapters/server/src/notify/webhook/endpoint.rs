@@ -9,7 +9,9 @@ use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_http::client::{HttpRequest, post_json};
 use tenure_rt::clock;
 use tenure_rt::net::{Dialer, OnLoopback};
-use tenure_rt::tls::{Connector, ExternalTlsError, is_other_cluster_error, system_ca_file};
+use tenure_rt::tls::{
+    Connector, ExternalTlsError, is_ca_as_server_error, is_other_cluster_error, system_ca_file,
+};
 
 /// How long an attempt may take, from the lookup of the host to the status of the answer.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -77,8 +79,7 @@ impl Endpoint {
             Some(Err(error)) if is_other_cluster_error(&error) => {
                 Err("no trusted CA signed its certificate".to_owned())
             }
-            // The TLS library gives this cause no type that could be matched.
-            Some(Err(error)) if error.to_string().contains("CaUsedAsEndEntity") => Err(
+            Some(Err(error)) if is_ca_as_server_error(&error) => Err(
                 "it presents a CA certificate, which a server may not use: create the certificate with `openssl req -x509 -addext basicConstraints=critical,CA:FALSE …`, or use one that the CA has signed".to_owned(),
             ),
             Some(Err(error)) => Err(error.to_string()),

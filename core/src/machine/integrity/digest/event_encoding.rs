@@ -126,5 +126,7 @@ pub(in crate::machine) const fn conflict_code(conflict: ChangeConflict) -> u8 {
         ChangeConflict::OutdatedMoveStep => 29,
         ChangeConflict::MoveUndecided => 30,
         ChangeConflict::OldGroups => 31,
+        ChangeConflict::WithdrawnApiKey => 32,
+        ChangeConflict::ForeignApiKey => 33,
     }
 }

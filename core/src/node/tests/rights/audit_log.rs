@@ -61,7 +61,7 @@ fn the_audit_log_hears_of_refusals_and_of_what_the_token_key_and_admins_do() {
         };
         assert_eq!((&*forbidden.user, forbidden.verb), ("read", Verb::Force));
     }
-    let unknown = [AuditReason::Unknown(Unauthenticated::UnknownKey)];
+    let unknown = [AuditReason::Unknown(Unauthenticated::UnknownKey, None)];
     assert_eq!(
         audit_events(key_of("unknown"), inspect("deploy/prod")),
         unknown

@@ -41,6 +41,7 @@ alerts! {
         ELECTIONS = "TenureElections";
     "log": BEHIND = "TenureBehind";
     "configuration":
+        CONFIG_FULL = "TenureConfigFull",
         CONFIG_DIFFERS = "TenureConfigDiffers",
         WRONG_ADDRESS = "TenureWrongAddress";
     "zones":

@@ -6,7 +6,7 @@ use crate::output::duration::format_duration;
 use crate::output::text::join_with;
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tenure_server::bodies::{ConfigBody, LockBody, StatusBody, UserBody};
+use tenure_server::bodies::{BoundBody, ConfigBody, LockBody, StatusBody, UserBody};
 
 mod api_keys;
 mod backups;
@@ -32,6 +32,8 @@ pub(super) struct ClusterFindings {
     /// The locks with the longest queues.
     pub(super) locks: Vec<LockBody<'static>>,
     pub(super) users: Vec<UserBody<'static>>,
+    /// How much of each bound the configuration uses.
+    pub(super) bounds: Vec<BoundBody>,
     /// Servers that listen for their peers at another address than the configuration says: the
     /// number, the configured address, and the real one.
     pub(super) changed_addresses: Vec<(u64, String, String)>,

@@ -224,14 +224,15 @@ async fn collect_findings(
     };
     let config = ConfigBody::deserialize(&config).unwrap_or_default();
     let locks = LocksBody::deserialize(&locks).unwrap_or_default().locks;
-    let users = UsersBody::deserialize(&users).unwrap_or_default().users;
+    let users = UsersBody::deserialize(&users).unwrap_or_default();
     Ok(ClusterFindings {
         changed_addresses: find_changed_peer_addresses(&servers, &config).await,
         servers,
         elapsed: took,
         config,
         locks,
-        users,
+        users: users.users,
+        bounds: users.bounds,
     })
 }
 

@@ -1,7 +1,7 @@
 //! The table of users that `user ls` and `whoami` print, with one permission in each row.
 
 use crate::connect::credentials;
-use crate::output::duration::format_optional_duration;
+use crate::output::duration::{format_duration, format_optional_duration};
 use crate::output::exit::Exit;
 use crate::output::print;
 use crate::output::response_reader::{array_or_empty, safe_json_text};
@@ -31,22 +31,52 @@ pub(super) fn print_users(users: &Value) -> Result<(), Exit> {
         ))?;
     }
     let rows = array_or_empty(&users["users"]).iter().flat_map(|user| {
-        let mut keys = join_with(
-            array_or_empty(&user["api_keys"]).iter().map(format_api_key),
-            ", ",
-        );
+        let mut key_cells = [format_api_key, format_last_use, |key: &Value| {
+            safe_json_text(&key["hash"])
+        }]
+        .map(|format| join_with(array_or_empty(&user["api_keys"]).iter().map(format), ", "));
         let rows = permission_rows(user).into_iter();
         rows.map(move |[permission, zone]| {
-            let keys = std::mem::take(&mut keys); // only in the user's first row
-            [safe_json_text(&user["user"]), permission, zone, keys]
+            let [expiries, uses, ids] = std::mem::take(&mut key_cells); // only in the user's first row
+            [
+                safe_json_text(&user["user"]),
+                permission,
+                zone,
+                expiries,
+                uses,
+                ids,
+            ]
         })
     });
-    TablePrinter::new(["USER", "PERMISSION", "ZONE", "KEYS EXPIRE IN"]).print_page(rows)
+    if users["usage_incomplete"] == true {
+        eprintln!(
+            "tenure: warning: not all servers have reported, so a key may have been used later than shown"
+        );
+    }
+    TablePrinter::new([
+        "USER",
+        "PERMISSION",
+        "ZONE",
+        "KEYS EXPIRE IN",
+        "LAST USED",
+        "KEY IDS",
+    ])
+    .print_page(rows)
+}
+
+fn format_last_use(key: &Value) -> String {
+    key["idle_ms"].as_u64().map_or_else(
+        || "-".to_owned(),
+        |ms| format!("{} ago", format_duration(ms)),
+    )
 }
 
 fn format_api_key(key: &Value) -> String {
     if key["revoked"] == true {
         return "revoked (old)".to_owned();
+    }
+    if key["remaining_ms"] == 0 {
+        return "expired".to_owned();
     }
     let old = if key["old"] == true { " (old)" } else { "" };
     format!(

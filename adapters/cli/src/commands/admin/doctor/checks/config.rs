@@ -1,9 +1,9 @@
-//! Checks that the servers have the same configuration, and that its addresses are right.
+//! Checks that the servers have the same configuration, that its addresses are right, and that it has room.
 
 use super::{Check, ClusterFindings, alerts, format_server_groups, group_servers_by};
 use crate::connect::cluster_status::ClusterState;
 use tenure_core::base::value_parsers::Address;
-use tenure_server::bodies::MemberBody;
+use tenure_server::bodies::{BoundBody, MemberBody};
 
 const GROUP: &str = "configuration";
 
@@ -13,7 +13,21 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     for (id, configured, own) in &found.changed_addresses {
         checks.push(changed_address_check(*id, configured, own));
     }
+    checks.extend(found.bounds.iter().filter_map(check_bound));
     checks
+}
+
+fn check_bound(bound: &BoundBody) -> Option<Check> {
+    let summary = format!(
+        "the configuration has {} of at most {} {}",
+        bound.used,
+        bound.max,
+        bound.name.replace("api_", "API ")
+    );
+    (bound.used * 10 >= bound.max * 9).then(|| {
+        alerts::CONFIG_FULL.warning(summary).with_cause("at the bound, further ones are refused")
+            .with_fix("remove users, keys or zones that are not used, or give several users one permission by a pattern such as 'qa-*'")
+    })
 }
 
 /// Compares the shared configuration by the number of its last change and its hash.

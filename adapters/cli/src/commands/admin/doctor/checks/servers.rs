@@ -106,6 +106,15 @@ fn check_program_versions(servers: &ClusterState) -> Option<Check> {
             .warning("the servers run different versions")
             .with_cause(format_server_groups(&groups, Clone::clone) + &in_use)
             .with_fix("finish the upgrade, one server after the other")
+    } else if used > 0
+        && servers
+            .up_servers()
+            .any(|(_, it)| it.max_level.map(u64::from) == Some(used))
+    {
+        Check::good(
+            GROUP,
+            format!("one version: {version}{in_use}, until TENURE_MAX_LEVEL is removed"),
+        )
     } else if (1..known).contains(&used) {
         alerts::UPGRADE_UNFINISHED.warning(format!("the cluster still uses level {used}"))
             .with_cause(format!("the servers that answer run {version}, but the level rises only when all members do"))

@@ -29,6 +29,7 @@ fn healthy_reports() -> Value {
         },
         "locks": [{ "lock": "a", "waiting": 2, "holders": [holder(3_600_000, Some(20_000))] }],
         "moved": [],
+        "bounds": [{ "name": "permissions", "used": 89, "max": 100 }],
         "users": [{ "user": "ci", "rights": [], "api_keys": [{ "hash": "ab", "remaining_ms": 9_000_000_000_u64 }] }],
     })
 }
@@ -48,6 +49,7 @@ fn checks(reports: &Value) -> Vec<Check> {
         config: serde_json::from_value(of("config")).expect("it is one"),
         locks: serde_json::from_value(of("locks")).expect("they are locks"),
         changed_addresses: serde_json::from_value(of("moved")).expect("it is a list"),
+        bounds: serde_json::from_value(of("bounds")).expect("they are bounds"),
         users: serde_json::from_value(of("users")).expect("they are users"),
     })
 }
@@ -117,6 +119,8 @@ fn faults() -> Vec<Fault> {
         ("/servers/1/status/certificate_remaining_ms", json!(0), Wrong, "the certificate of server 2 has expired", "refuse", "renew tls.crt"),
         ("/users/0/api_keys/0/revoked", json!(true), Warning, "user ci has no working API key", "token key", "tenure user key 'ci'"),
         ("/users/0/api_keys/0/remaining_ms", json!(0), Warning, "user ci has no working API key", "expired", "tenure user rm 'ci'"),
+        ("/bounds/0/used", json!(90), Warning, "the configuration has 90 of at most 100 permissions", "refused", "pattern"),
+        ("/users/0/api_keys", json!([{ "hash": "cd", "id": "cd", "idle_ms": 5000, "refused": true }, { "remaining_ms": 9 }]), Warning, "a client of ci sends an expired API key", "key cd", "tenure user extend-key cd"),
         ("/users/0/rights", json!([{ "verb": "backup" }]), Warning, "no server knows of a backup", "permission", "snapshot save"),
         ("/servers/1/status/disk/free_inodes", json!(7), Warning, "the disk of server 2 is short of inodes: 7 free", "each file", "df -i"),
         ("/servers/1/status/disk", json!({ "free_inodes": 0, "full": true }), Wrong, "the disk of server 2 is short of inodes: 0 free", "refuses", "df -i"),
@@ -249,6 +253,7 @@ fn a_server_that_is_cut_off_is_distinguished_from_a_cluster_without_a_leader() {
         locks: Vec::new(),
         changed_addresses: Vec::new(),
         users: Vec::new(),
+        bounds: Vec::new(),
     };
     let bad = run_checks(&found).into_iter();
     let bad = bad.filter(|check| check.state != Severity::Good);

@@ -1,0 +1,41 @@
+//! `user extend-key` and `user rm-key`.
+
+use crate::args::ServiceArgs;
+use crate::commands::admin::config_change::{print_config_change, send_config_change};
+use crate::output::exit::Exit;
+use std::time::Duration;
+use tenure_core::config::KeyHash;
+
+/// Reads the ID of an API key. A whole key stands for its ID, and so never gets into an address.
+pub(super) fn parse_key_id(text: &str) -> Result<String, &'static str> {
+    let text = text.trim().trim_end_matches(',');
+    if text.starts_with("tnr_") {
+        return Ok(KeyHash::of(text)
+            .0
+            .map(|byte| format!("{byte:02x}"))
+            .concat());
+    }
+    let is_id = text.len() >= 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+    is_id
+        .then(|| text.to_owned())
+        .ok_or("expected the hex digits from the column KEY IDS of `tenure user ls`")
+}
+
+pub(super) async fn extend(id: &str, ttl: Duration, service: &ServiceArgs) -> Result<(), Exit> {
+    let ttl = format!("{}ms", ttl.as_millis());
+    change_key("PUT", id, vec![("ttl", &ttl)], service).await
+}
+
+pub(super) async fn remove(id: &str, service: &ServiceArgs) -> Result<(), Exit> {
+    change_key("DELETE", id, Vec::new(), service).await
+}
+
+async fn change_key(
+    method: &str,
+    id: &str,
+    form: Vec<(&str, &str)>,
+    service: &ServiceArgs,
+) -> Result<(), Exit> {
+    let path = format!("/v1/api-keys/{id}");
+    print_config_change(&send_config_change(method, &path, form, None, service).await?)
+}

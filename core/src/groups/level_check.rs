@@ -1,0 +1,47 @@
+//! Refuses a change that a group below level 6 could not copy. That group would miss all later changes,
+//! among them the removal of a user.
+//!
+//! Only the first such change asks the groups. A level never falls, and a new group has that of home.
+
+use super::supersession::inquire;
+use super::{GroupError, Network};
+use crate::base::feature_level::Level;
+use crate::base::ids::Slot;
+use crate::base::time::ClusterTime;
+use crate::config::{Change, SharedConfig};
+use alloc::format;
+use alloc::string::ToString as _;
+
+/// Checks a change that is to follow `shared` at the agreed time `now`, in a group with this `level`.
+pub async fn check_groups_can_copy(
+    network: &impl Network,
+    shared: &SharedConfig,
+    level: Level,
+    now: ClusterTime,
+    change: &Change,
+) -> Result<(), GroupError> {
+    let directory = shared.directory();
+    if directory.is_empty() || !directory.is_home() || !shared.is_copyable_below_level_6() {
+        return Ok(());
+    }
+    let last = shared.version().change;
+    let next = shared.apply_at_level(level, Slot::new(last.get()).next(), now, "", last, change);
+    if next.ok().is_none_or(|it| it.is_copyable_below_level_6()) {
+        return Ok(());
+    }
+    for (id, group) in directory.groups() {
+        if !directory.is_running(*id) {
+            continue;
+        }
+        let reason = match inquire(network, shared, *id).await {
+            Ok(answer) if answer.level >= Level::VERSION_0_5.get() => continue,
+            Ok(answer) => format!("it has level {}", answer.level),
+            Err(error) => error.to_string(),
+        };
+        return Err(GroupError::Refused(format!(
+            "this needs level 6 in all groups: start or upgrade group {} ({reason})",
+            group.name()
+        )));
+    }
+    Ok(())
+}

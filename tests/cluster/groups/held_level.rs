@@ -1,0 +1,136 @@
+//! Servers that keep the level of the previous release.
+
+use super::moves::run_under_lock;
+use super::*;
+use tenure_tests::release::COUNTS_LEVEL;
+
+impl Groups {
+    pub(super) fn add_permissions(&self, count: usize) {
+        for number in 0..count {
+            assert_eq!(
+                self.send(
+                    HOME,
+                    &format!("POST /v1/users/ci:allow?right=lock+{number}"),
+                    &[]
+                )
+                .status,
+                200
+            );
+        }
+    }
+
+    fn assert_refused_with(&self, words: &str, reason: &str) {
+        let output = self.try_operate(HOME, words);
+        assert!(
+            !output.status.success() && text(&output.stderr).contains(reason),
+            "{words}: {output:?}"
+        );
+    }
+}
+
+#[test]
+fn all_servers_of_all_groups_try_this_version_and_roll_back() {
+    let Some(release) = Release::built_at_level(COUNTS_LEVEL) else {
+        return;
+    };
+    let mut groups = Groups::home_on(
+        Machines::Loopback(Vec::new()),
+        &release.program(),
+        &["--require-keys"],
+    );
+    groups.add_two_home_servers();
+    groups.operate(HOME, "zone shop locks=1000");
+    let key = groups.operate(HOME, "user add ci --admin").0;
+    let holder = run_under_lock(&groups, tenure(), "old", key.trim());
+    groups.max_level = "5";
+    (0..3).for_each(|server| groups.upgrade(server));
+    groups.program = tenure().to_owned();
+    let perth = groups.add_group("perth", 1).start;
+    groups.operate(HOME, "zone lab group=perth");
+    groups.wait_until_ready(perth);
+    for words in [
+        "user add gone",
+        "user rm gone",
+        "label dev/1 os=14",
+        "acquire --labels os=14 --owner ann --ttl 1h",
+        "acquire a --zone lab --ttl 1h",
+    ] {
+        groups.operate(HOME, words);
+    }
+    let id = groups.first_key()["hash"]
+        .as_str()
+        .expect("it is text")
+        .to_owned();
+    for words in [
+        "config set tunnel=on",
+        &format!("user extend-key {id}"),
+        &format!("user rm-key {id}"),
+        "acquire dev/1 --owner bob --ttl 1h --when-free",
+    ] {
+        groups.assert_refused_with(words, "upgrade");
+    }
+    assert!(
+        text(&groups.try_operate(HOME, "doctor").stdout)
+            .contains("level 5, until TENURE_MAX_LEVEL")
+    );
+    groups.program = release.program();
+    for server in [HOME, perth] {
+        let backup = groups
+            .folder
+            .path()
+            .join(format!("{server}.backup"))
+            .display()
+            .to_string();
+        groups.operate(server, &format!("snapshot save {backup}"));
+        let status = groups
+            .command(
+                &groups.program,
+                server,
+                &format!("snapshot status {backup}"),
+            )
+            .output()
+            .expect("it runs");
+        assert!(status.status.success(), "{status:?}");
+    }
+    for server in 0..=perth {
+        groups.servers[server].signal(Signal::TERM);
+        groups.servers[server].wait_for_exit(PATIENCE);
+        groups.restart(server);
+        groups.wait_until_ready(server);
+    }
+    assert!(groups.operate(HOME, "history dev/1").0.contains("ann"));
+    groups.assert_refused_with("acquire a --zone lab --try", "held");
+    groups.assert_lock_was_kept(holder);
+}
+
+#[test]
+fn home_refuses_what_a_group_of_the_earlier_level_could_not_copy() {
+    let mut groups = Groups::without_servers(Machines::Loopback(Vec::new()), tenure(), &[]);
+    groups.max_level = "5";
+    let groups = groups.with_home();
+    groups.add_permissions(256);
+    let mut groups = groups.with_perth(1);
+    let key = groups.operate(HOME, "user add ci").0;
+    let changes = [
+        &format!("user extend-key {}", key.trim()),
+        "user allow ci read+*",
+    ];
+    groups.max_level = "";
+    groups.upgrade(HOME);
+    groups.wait_for_latest_level(HOME);
+    for words in changes {
+        groups.assert_refused_with(words, "upgrade group perth");
+    }
+    groups.upgrade(1);
+    groups.wait_for_latest_level(1);
+    for words in changes {
+        assert_eq!(groups.operate(HOME, words).1, "");
+    }
+    let bearer = format!("Bearer {}", key.trim());
+    assert_eq!(
+        groups
+            .send(1, "GET /v1/me", &[("Authorization", &bearer)])
+            .json()["rights"][256]["verb"],
+        "read"
+    );
+}
