@@ -31,7 +31,7 @@ pub(super) async fn remove(id: &str, service: &ServiceArgs) -> Result<(), Exit> 
 }
 
 async fn change_key(
-    method: &str,
+    method: &'static str,
     id: &str,
     form: Vec<(&str, &str)>,
     service: &ServiceArgs,
