@@ -40,8 +40,8 @@ fn joined(level: Level) -> SharedConfig {
         secret_hash: SECRET,
         member: member(NEW),
     };
-    let invited = changed(&first.unwrap(), rules, &invite).unwrap();
-    changed(&invited, rules, &join).unwrap()
+    let invited = changed(&first.unwrap(), level, &invite).unwrap();
+    changed(&invited, level, &join).unwrap()
 }
 
 #[test]
