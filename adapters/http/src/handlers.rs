@@ -17,7 +17,6 @@ pub(crate) mod receipt_keys;
 pub(crate) mod server_status;
 pub(crate) mod sessions;
 pub(crate) mod tickets;
-pub(crate) mod token_key;
 pub(crate) mod users;
 pub(crate) mod work_queues;
 pub(crate) mod zone_settings;

@@ -31,10 +31,10 @@ pub use context::SnapshotPath;
 pub use handlers::api_keys::generate_api_key;
 pub use handlers::events::history::extract::extract_path;
 pub use handlers::health::readiness_monitor::OnReadiness;
+pub use request::rotation_stage::{RotationStage, StageRequest};
 pub use request::typed_time;
 pub use serve::{HttpServerConfig, ServeError, require_loopback_address, serve, serve_not_ready};
 pub use state::last_backup::LastBackup;
-pub use state::rotation_stage::{RotationStage, StageRequest};
 pub use state::token_derived_keys::{ClusterTlsInfo, Keyring, SharedKeyring, token_key_ids};
 
 #[cfg(test)]

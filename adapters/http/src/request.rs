@@ -9,6 +9,7 @@ pub(crate) mod head;
 pub(crate) mod lock_keys;
 pub(crate) mod params;
 pub(crate) mod path;
+pub(crate) mod rotation_stage;
 pub(crate) mod trace_id;
 pub mod typed_time;
 pub(crate) mod willow_rule_compat;

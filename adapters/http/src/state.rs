@@ -6,6 +6,5 @@ pub(crate) mod last_backup;
 pub(crate) mod node_gateway;
 pub(crate) mod node_watchdog;
 pub(crate) mod open_waits;
-pub(crate) mod rotation_stage;
 pub(crate) mod server_status_cache;
 pub(crate) mod token_derived_keys;

@@ -48,7 +48,7 @@ use crate::handlers::work_queues::{
     self, ChangedItemBody, ChangedItemsBody, FailedAttemptBody, ItemsBody, PushedBody, QueueBody,
     QueuesBody,
 };
-use crate::handlers::{backup, locks, receipt_keys, token_key, zone_settings};
+use crate::handlers::{backup, locks, receipt_keys, zone_settings};
 use crate::request::field_reader::ITEM_BODY_BYTES_MAX;
 use crate::response::receipt::KeySet;
 use schemars::{Schema, SchemaGenerator, json_schema};
@@ -388,7 +388,7 @@ operations! {
         error_codes: &[codes::DISK_FULL];
     POST "/v1/snapshot:confirm" confirmSnapshot, backup::confirm_backup => Json(schema_for::<backup::ConfirmedBody>),
         "Confirm a backup", "Tells this server that a backup is stored, for the metric and the alert about its age.";
-    PUT "/v1/token-key" rotateTokenKey, token_key::rotate => Json(schema_for::<token_key::TokenKeyBody>),
+    PUT "/v1/token-key" rotateTokenKey, config::token_key::rotate => Json(schema_for::<config::token_key::TokenKeyBody>),
         "Rotate this server's token key",
         "`tenure token-key --rotate` sends this request to each server, over TLS and with `--root`. The error is `config-unfit` if the server has other keys, would skip a stage, or cannot replace its key file.",
         required: &["stage", "old_key_id", "new_key"], error_codes: &[codes::CONFIG_UNFIT];

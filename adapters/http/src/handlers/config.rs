@@ -28,6 +28,7 @@ use tenure_core::query::ZoneUsage;
 use tenure_rt::clock::millis;
 
 pub(crate) mod change;
+pub(crate) mod token_key;
 
 requests! {
     PolicyParams { members_min, leader_location, rights, history_age, history_size, election_timeout, tunnel, freeze, by }

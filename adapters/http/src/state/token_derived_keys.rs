@@ -1,7 +1,7 @@
 //! The data that is derived from the token key. It changes when the key is rotated.
 
+use crate::request::rotation_stage::{RotationStage, StageRequest};
 use crate::response::receipt::ReceiptSigner;
-use crate::state::rotation_stage::{RotationStage, StageRequest};
 use std::sync::Arc;
 use tenure_core::config::KeyHash;
 use tenure_core::node::{SecondKeyRole, Secrets};

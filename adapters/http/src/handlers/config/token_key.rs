@@ -2,9 +2,9 @@
 
 use crate::context::Context;
 use crate::request::params::requests;
+use crate::request::rotation_stage::StageRequest;
 use crate::response::json_document::{documents, json_ok_without_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
-use crate::state::rotation_stage::StageRequest;
 use tenure_core::config::Principal;
 use tenure_core::node::Secrets;
 use tenure_core::wire::codes;
