@@ -346,7 +346,8 @@ fn one_command_rotates_and_waits_for_users_and_for_locks_with_tokens() {
     let old = cluster.api_key(&["user", "add", "ann", "--allow", "lock *"]);
     let holder = cluster.hold("first", &old);
     rotate(1, "these users need new API keys: ann");
-    let saved = std::fs::read(&file).expect("it is there");
+    let read = |path: &str| std::fs::read(path).expect("it is there");
+    assert_eq!(read(&file), read(&cluster.key()), "a server can join");
     let new = run("user key ann");
     rotate(1, "such as first in zone default\n");
     cluster.release("first", holder);
@@ -354,7 +355,7 @@ fn one_command_rotates_and_waits_for_users_and_for_locks_with_tokens() {
     rotate(0, "is finished");
     cluster.release("second", holder);
     rotate(0, "Nothing changed");
-    assert_eq!(std::fs::read(cluster.key()).expect("it is there"), saved);
+    assert_eq!(read(&file), read(&cluster.key()));
     run("renew staging --owner cid");
 }
 

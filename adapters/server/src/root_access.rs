@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use tenure_core::base::ids::ClusterId;
 use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{Member, SharedConfig};
+use tenure_core::node::Secrets;
 use tenure_rt::net::{Dialer, OnLoopback};
 use tenure_rt::tls::{Authorities, Connector, IssueError, LocalCertificate};
 
@@ -40,6 +41,8 @@ pub enum RootError {
 pub struct RootAccess {
     /// Connects to the servers, and proves that the operator has the token key.
     pub dialer: Dialer,
+    /// The token keys.
+    pub secrets: Secrets,
     /// The IDs of the cluster's certificate authorities, 32 hex digits each: two during a rotation
     /// of the token key.
     pub authorities: Vec<String>,
@@ -71,7 +74,8 @@ impl RootAccess {
                 (path.to_owned(), TokenKeyLocation::Shared(key), None)
             }
         };
-        let authorities = Authorities::from_secrets(&token_key::load(&token_key)?)?;
+        let secrets = token_key::load(&token_key)?;
+        let authorities = Authorities::from_secrets(&secrets)?;
         let root = LocalCertificate::for_root(&authorities)?;
         let known = last_known_config(&data);
         let is_unknown = known.is_none() && own.is_none();
@@ -88,6 +92,7 @@ impl RootAccess {
             dialer: Dialer::with(Connector::for_local_cluster(&root), on_loopback),
             authorities: authorities.ids().iter().map(ToString::to_string).collect(),
             members,
+            secrets,
         })
     }
 }

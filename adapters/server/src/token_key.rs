@@ -16,7 +16,6 @@ use std::net::SocketAddr;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::base::hash::hash64;
 use tenure_core::base::token::from_hex;
 use tenure_core::base::value_parsers::{self, trim_pasted_value};
 use tenure_core::node::{SecondKeyRole, Secrets};
@@ -184,24 +183,13 @@ pub fn generate(path: &Path) -> Result<Secrets, TokenKeyError> {
     Ok(made)
 }
 
-/// Creates a key that replaces the one with this ID. It has 224 random bits, and a hash of the ID. So the file
-/// of an interrupted rotation differs from that of an earlier one, and from the key of another cluster.
+/// A new key with `old` as the second one, as servers have them after the swap.
 ///
 /// # Errors
 ///
 /// The system has no random numbers.
-pub fn generate_successor(old_key_id: &str) -> io::Result<Secrets> {
-    Ok(mark_as_successor(random_key()?, old_key_id))
-}
-
-/// Whether [`generate_successor`] has created these secrets for this ID.
-pub fn is_successor(secrets: &Secrets, old_key_id: &str) -> bool {
-    *secrets == mark_as_successor(secrets.token_key(), old_key_id)
-}
-
-fn mark_as_successor(mut key: [u8; 32], old_key_id: &str) -> Secrets {
-    key[28..].copy_from_slice(&hash64(old_key_id.as_bytes()).to_le_bytes()[..4]);
-    Secrets::new(key)
+pub fn generate_successor(old: &Secrets) -> io::Result<Secrets> {
+    Ok(Secrets::new(random_key()?).with_second_key(SecondKeyRole::Old, old.token_key()))
 }
 
 fn random_key() -> io::Result<[u8; 32]> {

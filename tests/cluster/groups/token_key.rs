@@ -47,15 +47,19 @@ impl Groups {
 
     /// Does what the command has done if it is killed after this number of writes at servers.
     fn begin_rotation(&self, file: &str, writes: usize) {
-        let old = token_key::key_id(&token_key::read(&self.key_file(HOME)).expect("it is a key"));
+        let old = token_key::read(&self.key_file(HOME)).expect("it is a key");
         let new = token_key::generate_successor(&old).expect("there are random numbers");
         token_key::store_key(&self.folder.path().join(file), &new).expect("there is room");
-        let new = token_key::to_file_text(&new);
+        let (old, new) = (token_key::key_id(&old), token_key::to_file_text(&new));
         for write in 0..writes {
             let stage = ["added", "swapped", "dropped"][write / self.servers.len()];
             let request = HttpRequest {
                 method: "PUT",
-                form: &[("stage", stage), ("old_key_id", &old), ("new_key", &new)],
+                form: &[
+                    ("stage", stage),
+                    ("old_key_id", &old),
+                    ("new_key", &new[..64]),
+                ],
                 ..HttpRequest::get("/v1/token-key")
             };
             let root = RootAccess::open(&self.data(HOME)).expect("it has a key");

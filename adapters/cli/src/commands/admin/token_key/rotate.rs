@@ -1,7 +1,7 @@
 //! `tenure token-key --rotate`: takes all servers through the stages of a rotation.
 //!
-//! The file has only the new key, and never changes. The progress follows from the key IDs that the servers
-//! report, so the command can be interrupted at any point.
+//! The file has the new and the old key until the drop, and then only the new one, so a server can join with it.
+//! The progress follows from the key IDs that the servers report, so the command can be interrupted at any point.
 
 use super::{TokenKeyArgs, group_addresses, locked_out_users_message, old_tokens_blocker};
 use crate::args::resolve_root_path;
@@ -16,12 +16,11 @@ use crate::output::suggested_commands::complete_commands_in_message;
 use std::path::Path;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
-use tenure_core::node::Secrets;
+use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::clock;
-use tenure_rt::tls::Authorities;
 use tenure_server::RotationStage::{self, Added, Dropped, Swapped, Unchanged};
 use tenure_server::bodies::StatusBody;
-use tenure_server::{TokenKeyLocation, token_key};
+use tenure_server::{RootAccess, TokenKeyLocation, token_key};
 
 /// A server of any group.
 struct Server {
@@ -37,26 +36,25 @@ struct Rotation {
 }
 
 pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
-    let saved = read_saved_key(args)?;
+    let root = resolve_root_path(args.service.root.clone()).ok_or_else(|| {
+        Exit::usage("--rotate needs the token key: add --root with a server's data directory")
+    })?;
+    let root_keys = RootAccess::open(&root).map_err(Exit::config)?.secrets;
+    let saved = read_saved_keys(&args.file, &root)?;
     let timeout = args.service.timeout();
     let home = http::responsive_addresses(&args.service).await?;
     let mut servers = fetch_servers(&home, timeout).await?;
-    let saved_id = saved.as_ref().map(token_key::key_id);
-    let has_only_saved_key = |it: &Server| {
-        it.status.rotation.is_none() && saved_id.as_ref() == Some(&it.status.token_key)
-    };
-    if servers.iter().all(has_only_saved_key) {
-        return print_line(
-            "Nothing changed: all servers have only the key in this file. For another rotation, name a new file",
-        );
+    let keys = saved
+        .clone()
+        .map_or_else(|| generate_keys(&root_keys, &servers), Ok)?;
+    let new_id = token_key::key_id(&Secrets::new(keys.token_key()));
+    if servers.iter().all(|it| it.status.token_key == new_id) {
+        return finish(&args.file, &keys);
     }
-    let rotation = match saved {
-        Some(key) => Rotation::resume(key, &servers, &args.file)?,
-        None => Rotation::begin(&servers)?,
-    };
-    if saved_id.is_none() {
+    let rotation = Rotation::of(&keys)?;
+    if saved.is_none() {
         rotation.advance(Unchanged, &servers, timeout).await?;
-        token_key::store_key(&args.file, &rotation.new_key).map_err(Exit::config)?;
+        token_key::store_key(&args.file, &keys).map_err(Exit::config)?;
         print_line("Saved the new token key. Keep the file secret: it gives full access")?;
     }
     // Clients need time for the new authority, also those that no list shows. So one run never swaps and drops.
@@ -77,11 +75,14 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
         obstacles.extend(rotation.describe_old_tokens(&servers));
     }
     if was_swapped && obstacles.is_empty() {
-        rotation.check_root_has_new_key()?;
+        // Otherwise the drop would lock this command out halfway.
+        if root_keys.token_key() != keys.token_key() {
+            return Err(Exit::config(
+                "--root has only the old token key: name the data directory of a running server",
+            ));
+        }
         rotation.advance(Dropped, &servers, timeout).await?;
-        return print_line(
-            "The rotation is finished, and old API keys stop working. Save a new backup",
-        );
+        return finish(&args.file, &keys);
     }
     print_line(
         "The new key signs. Give all clients new API keys, and a new copy of /ca.crt if they use one",
@@ -97,17 +98,12 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
     ))
 }
 
-/// The key of an earlier run, if there was one.
-fn read_saved_key(args: &TokenKeyArgs) -> Result<Option<Secrets>, Exit> {
-    let Some(root) = resolve_root_path(args.service.root.clone()) else {
-        return Err(Exit::usage(
-            "--rotate needs the token key: add --root with a server's data directory",
-        ));
-    };
-    let Ok(file) = args.file.canonicalize() else {
+/// The keys of an earlier run, if there was one.
+fn read_saved_keys(file: &Path, root: &Path) -> Result<Option<Secrets>, Exit> {
+    let Ok(file) = file.canonicalize() else {
         return Ok(None); // saving the key reports any cause other than its absence
     };
-    let own = TokenKeyLocation::in_data_dir(&root).path().canonicalize();
+    let own = TokenKeyLocation::in_data_dir(root).path().canonicalize();
     if own.is_ok_and(|own| own == file) {
         return Err(Exit::usage(
             "--rotate takes a new file, not the server's own token key",
@@ -116,35 +112,42 @@ fn read_saved_key(args: &TokenKeyArgs) -> Result<Option<Secrets>, Exit> {
     token_key::read(&file).map(Some).map_err(Exit::config)
 }
 
-impl Rotation {
-    fn begin(servers: &[Server]) -> Result<Self, Exit> {
-        let mut ids = servers.iter().map(|it| &it.status.token_key);
-        let only = ids
-            .next()
-            .filter(|first| !first.contains('+') && ids.all(|id| id == *first));
-        let old_key_id = only.cloned().ok_or_else(|| {
-            Exit::refused("another rotation is unfinished: repeat its command with its file, or see `tenure doctor`")
-        })?;
-        let new_key = token_key::generate_successor(&old_key_id)?;
-        Ok(Self {
-            old_key_id,
-            new_key,
-        })
+fn generate_keys(old: &Secrets, servers: &[Server]) -> Result<Secrets, Exit> {
+    let old_id = token_key::key_id(old);
+    if old.second_key_role().is_some() || servers.iter().any(|it| it.status.token_key != old_id) {
+        return Err(Exit::refused(
+            "another rotation is unfinished: repeat its command with its file, or see `tenure doctor`",
+        ));
     }
+    Ok(token_key::generate_successor(old)?)
+}
 
-    fn resume(new_key: Secrets, servers: &[Server], file: &Path) -> Result<Self, Exit> {
-        let mut ids = servers.iter().flat_map(|it| it.status.token_key.split('+'));
-        let old = ids.find(|id| token_key::is_successor(&new_key, id));
-        let old_key_id = old.map(str::to_owned).ok_or_else(|| {
-            Exit::refused(format!(
-                "{} exists, and --rotate has not made it for the present token key: name a new file",
-                file.display()
-            ))
-        })?;
-        Ok(Self {
-            old_key_id,
-            new_key,
-        })
+/// Removes the old key from the file, when no server has it.
+fn finish(file: &Path, keys: &Secrets) -> Result<(), Exit> {
+    if keys.second_key_role().is_none() {
+        return print_line(
+            "Nothing changed: all servers have only the key in this file. For another rotation, name a new file",
+        );
+    }
+    token_key::RotationStep::Drop
+        .apply(file)
+        .map_err(Exit::config)?;
+    print_line(
+        "The rotation is finished, and the old key is gone from the file: update its copies, and save a new backup",
+    )
+}
+
+impl Rotation {
+    fn of(keys: &Secrets) -> Result<Self, Exit> {
+        match (keys.second_key_role(), keys.per_key().nth(1)) {
+            (Some(SecondKeyRole::Old), Some(old)) => Ok(Self {
+                old_key_id: token_key::key_id(&old),
+                new_key: Secrets::new(keys.token_key()),
+            }),
+            _ => Err(Exit::refused(
+                "the file exists, and is not from an unfinished rotation: name a new file",
+            )),
+        }
     }
 
     fn stage_of(&self, server: &Server) -> Option<RotationStage> {
@@ -206,17 +209,6 @@ impl Rotation {
         };
         let groups = servers.chunk_by(|one, next| one.group == next.group);
         Vec::from_iter(groups.filter_map(|group| group.iter().find_map(describe)))
-    }
-
-    /// Otherwise the drop would lock this command out halfway.
-    fn check_root_has_new_key(&self) -> Result<(), Exit> {
-        let new = Authorities::from_secrets(&self.new_key).map_err(Exit::config)?;
-        match credentials::is_cluster_authority_id(&new.signing_id().to_string()) {
-            true => Ok(()),
-            false => Err(Exit::config(
-                "--root has only the old token key: name the data directory of a running server",
-            )),
-        }
     }
 }
 
