@@ -15,6 +15,8 @@ const PAUSE_MS = 400;
 /// An answer that took longer than this is expensive for the server, so the pause grows with it.
 const CHEAP_MS = 100;
 const SPARING = 10;
+/// The longest such pause. A busy browser or a bad network delays answers too.
+export const PAUSE_MAX_MS = 15_000;
 /// Events within this time wake the views once.
 const TOGETHER_MS = 100;
 /// The pause between two attempts to reach the server, or its stream of events.
@@ -57,7 +59,13 @@ export const live = {
 /// Functions that repeat a request, and whether events are a reason to do so.
 const asking = new Map();
 const drawn = new Set();
-export const wake = (byEvents) => asking.forEach((hears, again) => (hears || !byEvents) && again());
+const wake = (byEvents) => asking.forEach((hears, again) => (hears || !byEvents) && again());
+let ownChanges = 0;
+/// Shows the effect of the user's own change, without the pause that spares the server.
+export function showOwnChange() {
+  ownChanges++;
+  wake(true);
+}
 const draw = () => drawn.forEach((again) => again());
 
 /// The latest time at which the shown data can have been true. It stops while the server does not
@@ -85,17 +93,18 @@ export function useAsk(path, seconds = 10, byEvents = true, read = (path, reques
 }
 
 function keepAsking(path, seconds, byEvents, read, tell) {
-  let timer, earliest = 0, isAsking = false, isDue = false, isOver = false;
+  let timer, earliest = 0, knownChanges = 0, isForbidden = false, isAsking = false, isDue = false, isOver = false;
   async function again() {
     clearTimeout(timer);
     isDue = isAsking;
     if (isAsking || isOver || document.hidden || live.goneSince || live.stranger || (byEvents && live.outage)) return;
     const early = earliest - performance.now();
-    if (early > 0) {
+    if (early > 0 && (isForbidden || knownChanges === ownChanges)) {
       timer = setTimeout(again, early);
       return;
     }
     isAsking = true;
+    knownChanges = ownChanges;
     const begun = performance.now();
     const news = await answerOf(path, byEvents, read);
     isAsking = false;
@@ -104,10 +113,10 @@ function keepAsking(path, seconds, byEvents, read, tell) {
     else if (news) tell(news);
     const took = performance.now() - begun;
     // The audit log has each refusal, so events do not trigger another attempt.
-    const isForbidden = news?.problem?.code === "forbidden";
+    isForbidden = news?.problem?.code === "forbidden";
     // The wait for a group that does not answer is no work for the server.
     const work = live.outage ? 0 : took;
-    const pause = isForbidden ? FORBIDDEN_MS : Math.max(PAUSE_MS, SPARING * (work - CHEAP_MS));
+    const pause = isForbidden ? FORBIDDEN_MS : Math.max(PAUSE_MS, Math.min(PAUSE_MAX_MS, SPARING * (work - CHEAP_MS)));
     earliest = begun + took + pause;
     const usual = live.hears || !byEvents ? seconds * 1000 : RETRY_MS;
     timer = setTimeout(again, isDue || isForbidden ? 0 : usual);

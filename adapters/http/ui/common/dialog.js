@@ -2,7 +2,7 @@
 // sends it once, and shows the result.
 
 import { ask, Silence, zone } from "../ask.js";
-import { wake } from "../live.js";
+import { showOwnChange } from "../live.js";
 import { useEffect, useLayoutEffect, useRef, useState } from "../vendor/preact.js";
 import { html } from "./html.js";
 import { userZones } from "./permissions.js";
@@ -105,7 +105,7 @@ export function ActionDialog({ title, effect, children, confirmLabel, dismissLab
       else setInputError(describeRefusal(problem.message ?? "", problem));
     }
     // Some changes, such as a renewal, have no event.
-    wake(true);
+    showOwnChange();
     isSending.current = false;
     setStage("ready");
   };

@@ -3,7 +3,7 @@
 
 import { askUntil, withParams } from "../ask.js";
 import { PAGE_MAX } from "../common/api.js";
-import { answerOf, FORBIDDEN_MS, live, now, useLive } from "../live.js";
+import { answerOf, FORBIDDEN_MS, live, now, PAUSE_MAX_MS, useLive } from "../live.js";
 import { useEffect, useState } from "../vendor/preact.js";
 
 /** @import { Problem, Request } from "../common/api.js" */
@@ -40,7 +40,6 @@ const DEFAULT_PAUSE_MS = 2000;
 const IDLE_MS = 30_000;
 /** After a slow answer the pause is this many times as long as the answer took, up to a bound. */
 const PAUSE_FACTOR = 5;
-const PAUSE_MAX_MS = 15_000;
 const CHECK_MS = 250;
 /** Pages may be empty, so a list also ends after this many. */
 const PAGES_MAX = 8;
