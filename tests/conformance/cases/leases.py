@@ -62,7 +62,7 @@ async def renewals_keep_a_lock_when_answers_become_slow(s: Scene) -> None:
         client.network.delay_answers(min(ttl_ms / 10_000, 1))
     else:
         # The first attempt is answered in time, though after its timeout. A second would not be.
-        # It stays open for at most 2 s + 4 s.
+        # With a long ttl, it must also outlast the second, which times out after 2 s + 2 s.
         client.network.delay_answers(min(ttl_ms / 3500, 5))
     # Later renewals need the connection of the first, since a new handshake would take too long.
     view = await s.sees(

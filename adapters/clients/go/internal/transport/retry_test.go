@@ -82,6 +82,14 @@ func TestARenewalThatTimedOutStaysOpenUntilTheNextHasTimedOut(t *testing.T) {
 	Expect(t, client.renew(100*time.Millisecond), nil)
 }
 
+func TestTheFirstAttemptOfARenewalOutlastsThoseAtOtherServers(t *testing.T) {
+	t.Parallel()
+	thirdSent := make(chan struct{})
+	slow := NewMock(t, func(w http.ResponseWriter, r *http.Request) { <-thirdSent; OK(`{"ttl_ms":30000}`)(w, r) }, Silence)
+	third := NewMock(t, func(w http.ResponseWriter, r *http.Request) { close(thirdSent); Silence(w, r) }, Silence)
+	Expect(t, clientOf(t, 0, slow, NewMock(t, Silence), third).renew(time.Second), nil)
+}
+
 func TestASlowConnectionIsUsedAgain(t *testing.T) {
 	renewed, timedOut := OK(`{"ttl_ms":30000}`), make(chan struct{})
 	slow := NewMock(t, OK(Granted), func(w http.ResponseWriter, r *http.Request) { <-timedOut; renewed(w, r) }, renewed)

@@ -259,7 +259,7 @@ export class Transport {
             return outcome;
         } finally {
             stopListening?.();
-            if (outcome?.kind === "timeout" && request.isRenewal) overdue.keep(attempt);
+            if (outcome?.kind === "timeout" && request.isRenewal) overdue.keep(attempt, server);
             else attempt.close();
             turns.leave(schedule);
         }

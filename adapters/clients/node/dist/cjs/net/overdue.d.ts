@@ -1,10 +1,11 @@
 import { type Attempt, type Final } from "./outcome.js";
-/** The last attempt of a renewal that has timed out. It stays open, because its server may only be slow. */
+import type { Server } from "./server.js";
+/** Up to two attempts of a renewal that have timed out. They stay open, because their servers may only be slow. */
 export declare class Overdue {
     #private;
-    /** Empty, or a promise that resolves if that attempt ends the request. */
-    answers: Promise<Final>[];
-    /** Keeps this attempt, and closes the one before it. */
-    keep(attempt: Attempt): void;
+    /** Each resolves if its attempt ends the request. */
+    get answers(): Promise<Final>[];
+    /** The oldest stays until its server times out again: on a slow network, the others must first connect. */
+    keep(attempt: Attempt, server: Server): void;
     close(): void;
 }

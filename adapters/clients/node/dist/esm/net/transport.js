@@ -230,7 +230,7 @@ export class Transport {
         finally {
             stopListening?.();
             if (outcome?.kind === "timeout" && request.isRenewal)
-                overdue.keep(attempt);
+                overdue.keep(attempt, server);
             else
                 attempt.close();
             turns.leave(schedule);

@@ -67,6 +67,10 @@ final class Attempt {
         return exchange.response().isDone();
     }
 
+    boolean isDecisive() {
+        return isDone() && outcome().isFinal();
+    }
+
     /** Only for an attempt that is done. */
     Outcome outcome() {
         if (outcome == null) {

@@ -2,7 +2,9 @@ package tenure.internal.cluster;
 
 import static tenure.internal.base.Time.SECOND;
 
+import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
@@ -25,8 +27,8 @@ final class Call {
     /** The last failure was that of a learned server. */
     private boolean needsConfigured;
     private Attempt current;
-    /** The attempt of a slow renewal that has timed out, and is still open. */
-    private Attempt previous;
+    /** Up to two attempts of a slow renewal that have timed out, and are still open. */
+    private final List<Attempt> previous = new ArrayList<>();
     private volatile boolean isServerFound;
     /** It does so only once: a found server that fails requests would leave a slow one no time to answer. */
     private boolean hasLeftForFoundServer;
@@ -62,7 +64,7 @@ final class Call {
             throw interrupt;
         } finally {
             closeCurrent();
-            closePrevious();
+            previous.forEach(Attempt::close);
             endTurn();
             if (hasPendingInterrupt) {
                 thread.interrupt();
@@ -100,7 +102,7 @@ final class Call {
                 server = outcome.staysAtServer() ? resolved(server) : nextAfterFailure(server, outcome);
             }
         }
-        return previous;
+        return previous.stream().filter(Attempt::isDecisive).findFirst().orElseThrow();
     }
 
     /** Returns whether the call had to wait. */
@@ -205,15 +207,21 @@ final class Call {
     }
 
     private boolean isDecidedByPrevious() {
-        return previous != null && previous.isDone() && previous.outcome().isFinal();
+        return previous.stream().anyMatch(Attempt::isDecisive);
     }
 
-    /** A renewal stays open until the next has timed out too. Otherwise slower servers would cost a short lease. */
+    /**
+     * A renewal stays open until the next has timed out too. Otherwise slower servers would cost a short lease.
+     * The oldest stays until its server times out again: on a slow network, the others must first connect.
+     */
     private void setCurrentAside(Outcome outcome) {
         if (current != null && outcome == Outcome.TIMEOUT && request.is(Request.Kind.RENEWAL)) {
-            closePrevious();
-            previous = current;
-            previous.exchange().markLate();
+            int kept = previous.isEmpty() || previous.get(0).server() == current.server() ? 0 : 1;
+            while (previous.size() > kept) {
+                previous.remove(kept).close();
+            }
+            previous.add(current);
+            current.exchange().markLate();
             current = null;
         }
         closeCurrent();
@@ -292,13 +300,6 @@ final class Call {
         if (current != null) {
             current.close();
             current = null;
-        }
-    }
-
-    private void closePrevious() {
-        if (previous != null) {
-            previous.close();
-            previous = null;
         }
     }
 }
