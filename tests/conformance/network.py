@@ -61,6 +61,7 @@ class Network:
         self._effect: Callable[[], Awaitable[object]] | None = None
         self._is_withholding = False
         self._is_keeping = False
+        self._header = b""
         self._changed = asyncio.Event()
 
     async def open(self, ports: list[int]) -> None:
@@ -122,6 +123,8 @@ class Network:
             if not data or connection not in self._connections or sink.is_closing():
                 sink.close()
                 return
+            if self._header and data.startswith(b"HTTP/1.1 "):
+                data = data.replace(b"\r\n", b"\r\n%b\r\n" % self._header, 1)
             if is_answer:
                 self.last_used = connection.server
             else:
@@ -171,6 +174,10 @@ class Network:
     def delay_answers(self, seconds: float, *servers: int) -> None:
         """Delivers what these servers send, or else all, so much later, also after `mend`."""
         self._answer_delays |= dict.fromkeys(servers or range(len(self.http)), seconds)
+
+    def add_to_answers(self, header: str) -> None:
+        """Adds this line, and no earlier one, to each answer of HTTP without TLS."""
+        self._header = header.encode()
 
     def lose_connections(self) -> None:
         """Delivers nothing on the connections that are open. New ones work."""

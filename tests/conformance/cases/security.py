@@ -1,11 +1,14 @@
 """API keys and certificates."""
 
 import asyncio
+import re
+import time
+from datetime import datetime
 
 from api import until
 from scene import Scene, refused, safe
 
-from .rules import tls_only
+from .rules import heavy, http_only, plain_only, tls_only
 
 # A patience within which a new process makes a handshake. A JVM on a busy machine takes seconds.
 START_MS = 15_000
@@ -79,3 +82,19 @@ async def a_key_of_a_secure_cluster_is_not_sent_to_a_port_without_tls(s: Scene) 
     error = await refused(client.lock(s.name))
     safe(not plain.has_sent(b"tnr_"), "it sent the key without TLS")
     assert plain.sent and error.code == "unavailable", error
+
+
+@heavy
+@http_only
+@plain_only
+async def a_key_that_expires_soon_causes_one_warning(s: Scene) -> None:
+    s.avoid_kills()
+    client, began = await s.client(own_process=True), int(time.time())
+    for seconds in ("", "soon", "-1", "9" * 30, "600000", "500000"):
+        client.network.add_to_answers(f"Tenure-Key-Expires-In: {seconds}")
+        await (await client.lock(s.name)).then("release")
+    await client.driver.program.succeeds()
+    said = client.driver.program.errors
+    times = re.findall("the API key expires at (.*): ask an admin for a new or extended key", said)
+    assert len(times) == 1, said
+    assert began <= datetime.fromisoformat(times[0]).timestamp() - 600_000 <= time.time(), said

@@ -177,6 +177,7 @@ func (c *call) read(ctx context.Context, s *server, res *response, sent time.Dur
 	if !c.r.isForMembers {
 		a.Index = noteIndex(c.index(), res)
 	}
+	c.warnOfKeyExpiry(ctx, res)
 	for _, warning := range body.Warnings {
 		if c.t.IsNewWarning(warning) {
 			c.log(ctx, slog.LevelWarn, "tenure: the server warns", "warning", warning)
@@ -200,6 +201,20 @@ func (c *call) read(ctx context.Context, s *server, res *response, sent time.Dur
 		return a, errStillWaiting
 	}
 	return a, nil
+}
+
+// warnOfKeyExpiry does so at most once a day.
+func (c *call) warnOfKeyExpiry(ctx context.Context, res *response) {
+	header := res.header.Get("Tenure-Key-Expires-In")
+	if header == "" || len(header) > 9 {
+		return
+	}
+	seconds, err := strconv.ParseUint(header, 10, 32)
+	now, due := c.t.Now(), c.t.nextKeyWarning.Load()
+	if err == nil && int64(now) >= due && c.t.nextKeyWarning.CompareAndSwap(due, int64(now+24*time.Hour)) {
+		at := time.Now().Add(time.Duration(seconds) * time.Second).UTC().Format(time.RFC3339)
+		c.log(ctx, slog.LevelWarn, "tenure: the API key expires at "+at+": ask an admin for a new or extended key")
+	}
 }
 
 // isFinal reports whether an attempt at any server would fail in the same way.

@@ -3,8 +3,10 @@ package transport
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -207,4 +209,18 @@ func TestTheFirstAttemptLeavesTimeBeforeADeadline(t *testing.T) {
 func TestMistakesAreNamed(t *testing.T) {
 	Mentions(t, clientOf(t, time.Second, NewMock(t, Reply(400, "text/plain", "an HTTPS server\n"), Silence)).push(), "HTTPS server")
 	Mentions(t, clientOf(t, 0, NewMock(t, Refuse(401, "unauthenticated"))).push(), "TENURE_API_KEY")
+}
+
+func TestAKeyThatExpiresCausesOneWarningADay(t *testing.T) {
+	var log strings.Builder
+	m := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Tenure-Key-Expires-In", "600000")
+		served(w, r)
+	})
+	client := newClient(t, settings.Arguments{URLs: []string{m.URL}}, Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
+	for _, warnings := range []int{1, 1, 2, 2} {
+		Expect(t, client.push(), nil)
+		Equal(t, strings.Count(log.String(), "the API key expires"), warnings)
+		client.slept.Add(int64(13 * time.Hour))
+	}
 }

@@ -70,6 +70,8 @@ type Transport struct {
 	listCurrentUntil atomic.Int64
 	listChange       sync.Mutex // so that the members are those of that list
 
+	nextKeyWarning atomic.Int64
+
 	mu     sync.Mutex
 	warned map[string]bool
 	found  chan struct{} // see nextFound

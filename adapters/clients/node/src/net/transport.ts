@@ -4,7 +4,7 @@ import { Cleanups } from "../cleanups.js";
 import { TenureError, Unavailable, refusal } from "../errors.js";
 import type { Log } from "../log.js";
 import type { Settings } from "../settings/settings.js";
-import { now, span } from "../time.js";
+import { DAY_MS, now, span } from "../time.js";
 import { Directory } from "./directory.js";
 import { Failures } from "./failures.js";
 import type { Answer, Attempt, Failure, Final, Outcome } from "./outcome.js";
@@ -49,6 +49,7 @@ export class Transport {
     readonly #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
     /** How long the last answered attempt took. */
     #latency = 0;
+    #nextKeyWarning = -Infinity;
     /** The leases that need current members, and the timer that asks for those. */
     #dependants = 0;
     #membersTimer: NodeJS.Timeout | undefined;
@@ -295,6 +296,7 @@ export class Transport {
             if (!request.wait && !request.silence) this.#latency = now() - sent;
             const answered = incoming.headers["lock-index"];
             if (answered && !request.ignoresIndex) this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
+            this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, { ...request, isNewForm, asksAgain });
             if (isFinal(outcome) || outcome === WAITING) this.#onServed(server, path);
@@ -302,6 +304,13 @@ export class Transport {
             return outcome;
         }, failureOf);
         return { outcome, close: () => exchange.close() };
+    }
+
+    #warnOfKeyExpiry(seconds: string): void {
+        if (!/^\d{1,9}$/.test(seconds) || now() < this.#nextKeyWarning) return;
+        this.#nextKeyWarning = now() + DAY_MS;
+        const at = new Date(Date.now() + 1000 * Number(seconds)).toISOString().replace(/\.\d+/, "");
+        this.log.write("warn", `the API key expires at ${at}: ask an admin for a new or extended key`);
     }
 
     #onServed(server: Server, path: string): void {

@@ -132,12 +132,15 @@ class Response:
     """The header `Tenure-Group`."""
     members: str | None = None
     """The header `Tenure-Members`."""
+    key_expires_in: str | None = None
+    """The header `Tenure-Key-Expires-In`."""
 
     @classmethod
     def of(cls, status: int, header: Callable[[str], str | None], content: bytes) -> "Response":
         """`header` returns the value of the header with a given name."""
         owner, group = header("Tenure-Owner"), header("Tenure-Group")
-        return cls(status, header("Lock-Index"), content, owner, group, header("Tenure-Members"))
+        members, key_expires_in = header("Tenure-Members"), header("Tenure-Key-Expires-In")
+        return cls(status, header("Lock-Index"), content, owner, group, members, key_expires_in)
 
 
 Kind = Literal[

@@ -33,6 +33,7 @@ class Transport {
     #indexes = { zone: "0", raw: "0" }; // raw requests may concern a group with another log
     /** How long the last answered attempt took. */
     #latency = 0;
+    #nextKeyWarning = -Infinity;
     /** The leases that need current members, and the timer that asks for those. */
     #dependants = 0;
     #membersTimer;
@@ -294,6 +295,7 @@ class Transport {
             const answered = incoming.headers["lock-index"];
             if (answered && !request.ignoresIndex)
                 this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
+            this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
             const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, { ...request, isNewForm, asksAgain });
             if ((0, outcome_js_1.isFinal)(outcome) || outcome === outcome_js_1.WAITING)
@@ -303,6 +305,13 @@ class Transport {
             return outcome;
         }, outcome_js_1.failureOf);
         return { outcome, close: () => exchange.close() };
+    }
+    #warnOfKeyExpiry(seconds) {
+        if (!/^\d{1,9}$/.test(seconds) || (0, time_js_1.now)() < this.#nextKeyWarning)
+            return;
+        this.#nextKeyWarning = (0, time_js_1.now)() + time_js_1.DAY_MS;
+        const at = new Date(Date.now() + 1000 * Number(seconds)).toISOString().replace(/\.\d+/, "");
+        this.log.write("warn", `the API key expires at ${at}: ask an admin for a new or extended key`);
     }
     #onServed(server, path) {
         const isApi = path.startsWith("/v1/");

@@ -1,7 +1,7 @@
 import { throwIfAborted, within } from "../abort.js";
 import { Cleanups } from "../cleanups.js";
 import { TenureError, Unavailable, refusal } from "../errors.js";
-import { now, span } from "../time.js";
+import { DAY_MS, now, span } from "../time.js";
 import { Directory } from "./directory.js";
 import { Failures } from "./failures.js";
 import { TIMEOUT, WAITING, failureOf, isFinal, outcomeOf } from "./outcome.js";
@@ -23,6 +23,7 @@ export class Transport {
     #zone;
     #indexes = { zone: "0", raw: "0" };
     #latency = 0;
+    #nextKeyWarning = -Infinity;
     #dependants = 0;
     #membersTimer;
     constructor(settings) {
@@ -270,6 +271,7 @@ export class Transport {
             const answered = incoming.headers["lock-index"];
             if (answered && !request.ignoresIndex)
                 this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
+            this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, { ...request, isNewForm, asksAgain });
             if (isFinal(outcome) || outcome === WAITING)
@@ -279,6 +281,13 @@ export class Transport {
             return outcome;
         }, failureOf);
         return { outcome, close: () => exchange.close() };
+    }
+    #warnOfKeyExpiry(seconds) {
+        if (!/^\d{1,9}$/.test(seconds) || now() < this.#nextKeyWarning)
+            return;
+        this.#nextKeyWarning = now() + DAY_MS;
+        const at = new Date(Date.now() + 1000 * Number(seconds)).toISOString().replace(/\.\d+/, "");
+        this.log.write("warn", `the API key expires at ${at}: ask an admin for a new or extended key`);
     }
     #onServed(server, path) {
         const isApi = path.startsWith("/v1/");

@@ -246,6 +246,8 @@ class Attempts:
         knows_members = is_in_api and not servers.is_owner(server)
         if knows_members:
             servers.follow_members(server, response)
+        if response.key_expires_in:
+            servers.warn_of_key_expiry(response.key_expires_in)
         body = decode(request, response, sent.is_old)
         # A server that lags may not know a new key, and a configured one may need none.
         if response.status == 401 and (servers.settings.api_key or server.host.group):

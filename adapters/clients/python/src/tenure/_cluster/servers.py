@@ -1,6 +1,8 @@
 """What a client knows of its servers."""
 
 import math
+import re
+import time
 import weakref
 from collections.abc import Callable
 
@@ -56,6 +58,7 @@ class Servers:
         self.round_trip = 0.0
         # When a server last told the outcome of a request.
         self.served_at = -math.inf
+        self._next_key_warning = -math.inf
         self._turns = weakref.WeakKeyDictionary[Spawner, dict[bool, Turns]]()
 
     def turns(self, spawner: Spawner, is_renewal: bool) -> Turns:
@@ -152,6 +155,14 @@ class Servers:
                 f"the development server lacks the zone {file.zone} of {file.path}, so this client "
                 "uses the zone default: set TENURE_ZONE to choose the zone"
             )
+
+    def warn_of_key_expiry(self, seconds: str) -> None:
+        """Does so at most once a day."""
+        present = now()
+        if re.fullmatch("[0-9]{1,9}", seconds) and present >= self._next_key_warning:
+            self._next_key_warning = present + 86400
+            at = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + int(seconds)))
+            log.warning("the API key expires at %s: ask an admin for a new or extended key", at)
 
     def trace(self) -> str | None:
         """The header `traceparent`. Its function may fail outside a request of the program."""

@@ -30,6 +30,10 @@ public final class Log {
         logger.log(Level.WARNING, printable(message));
     }
 
+    public void warnInBackground(String message) {
+        background.execute(() -> warn(message));
+    }
+
     public void warnOnce(String message) {
         if (isNew(message)) {
             warn(message);

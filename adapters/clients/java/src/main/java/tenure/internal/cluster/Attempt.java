@@ -140,6 +140,8 @@ final class Attempt {
         Log log = transport.context().log();
         Consumer<String> warn = request.is(Request.Kind.RENEWAL) ? log::warnOnceInBackground : log::warnOnce;
         body.texts("warnings").forEach(warning -> warn.accept("the server warns: " + warning));
+        transport.warnOfKeyExpiry(response.header("Tenure-Key-Expires-In"),
+            request.is(Request.Kind.RENEWAL) ? log::warnInBackground : log::warn);
     }
 
     private Outcome.Kind classify(int status, Json body) {

@@ -1,5 +1,6 @@
 package tenure.internal.cluster;
 
+import java.time.Instant;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -7,6 +8,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
 import tenure.internal.base.Log;
 import tenure.internal.base.Threads;
 import tenure.internal.base.Time;
@@ -28,6 +30,7 @@ public final class Transport {
     private final AtomicLong zoneIndex = new AtomicLong();
     /** The same for absolute paths, which may concern a group with another log. */
     private final AtomicLong rawIndex = new AtomicLong();
+    private final AtomicLong nextKeyWarning = new AtomicLong();
     private volatile long latency;
     private volatile CompletableFuture<Void> resumption = CompletableFuture.completedFuture(null);
     /** While claims are suspended, those that running work has begun since this time may still wait. */
@@ -152,6 +155,15 @@ public final class Transport {
     /** How long the last answered attempt took. */
     long latency() {
         return latency;
+    }
+
+    void warnOfKeyExpiry(String seconds, Consumer<String> warn) {
+        long due = nextKeyWarning.get();
+        if (!seconds.isEmpty() && Time.now() >= due && seconds.matches("\\d{1,9}")
+                && nextKeyWarning.compareAndSet(due, Time.now() + TimeUnit.DAYS.toNanos(1))) {
+            Instant at = Instant.ofEpochSecond(Instant.now().getEpochSecond() + Long.parseLong(seconds));
+            warn.accept("the API key expires at " + at + ": ask an admin for a new or extended key");
+        }
     }
 
     void onLatency(long duration) {
