@@ -29,6 +29,7 @@ _OTHERS: list[Scenario] = [
     scenarios.a_key_from_a_file_goes_only_to_its_cluster,
     scenarios.the_default_address_gets_a_warning,
     firewall.one_open_port_is_enough,
+    firewall.port_443_is_an_ingress_or_a_native_port,
 ]
 _CELLS = {f"{row.__name__}::{fault.__name__}": (row, fault) for row in ROWS for fault in FAULTS}
 SCENARIOS = {scenario.__name__: scenario for scenario in _OTHERS}
@@ -43,8 +44,11 @@ def chosen() -> list[str]:
 
 
 def clients_of(scenario: str, clients: list[str]) -> list[str]:
-    """Only native clients have a tunnel, which hides their key from any proxy."""
-    if SCENARIOS[scenario] is scenarios.a_key_from_a_file_goes_only_to_its_cluster:
+    """Only native clients use the native port, or a tunnel that hides their key from any proxy."""
+    if SCENARIOS[scenario] in (
+        scenarios.a_key_from_a_file_goes_only_to_its_cluster,
+        firewall.port_443_is_an_ingress_or_a_native_port,
+    ):
         return [name for name in clients if name not in NATIVE_CLIENTS]
     if SCENARIOS[scenario] is firewall.one_open_port_is_enough:
         return [name for name in clients if name in NATIVE_CLIENTS]

@@ -1,4 +1,4 @@
-"""`tenure lock` and the Rust client, where a firewall drops the packets of all ports but one."""
+"""Clients, where a firewall drops the packets of all ports but one."""
 
 import re
 from pathlib import Path
@@ -10,6 +10,8 @@ from .balancer import CERTIFICATE, TRUST, make_certificate
 from .machines import Machine
 from .servers import CA, NAME
 from .site import Client, Site
+
+_FRONT = "global\n maxconn 200\n nbthread 1\nlisten front\n"
 
 
 async def _run(machine: Machine, line: str) -> str:
@@ -65,3 +67,30 @@ async def one_open_port_is_enough(site: Site) -> None:
     site.logged.append(("ingress", await ingress.start("haproxy", "-db", "-f", file, variables={})))
     await until(lambda: ingress.listens_at(443))
     await _lock_through(site, f"https://{NAME}", 443, **TRUST)
+
+
+async def port_443_is_an_ingress_or_a_native_port(site: Site) -> None:
+    """Each machine in front passes one port on to the server's HTTP port."""
+    await site.servers.start(1)
+    [server] = site.servers.working
+    file = Path("/run/client.toml")
+    file.touch()
+    variables = {"TENURE_CLIENT_FILE": str(file), "TENURE_API_KEY": site.servers.api_key}
+    await site.each(lambda client: client.start(**variables))
+
+    async def lock_at(number: int, port: int, dropped: str = "") -> None:
+        front = await Machine.add(number)
+        if dropped:
+            await _drop_answers(site, front, dropped)
+        settings = Path(f"/run/front{number}.cfg")
+        settings.write_text(f"{_FRONT} bind :{port}\n server only {server.http}\n")
+        site.logged.append(
+            ("front", await front.start("haproxy", "-db", "-f", settings, variables={}))
+        )
+        await until(lambda: front.listens_at(port))
+        file.write_text(f'endpoints = ["{front.address}:443"]\ndiscovery = false\n')
+        await site.each(lambda client: client.holder.lock(f"{client.name}/{number}"))
+
+    await lock_at(97, 442)
+    await lock_at(98, 442, dropped="443")
+    await lock_at(99, 443, dropped="442")

@@ -24,6 +24,9 @@ type Address struct {
 	// address. So it may belong to another cluster than the key.
 	IsUnlisted bool
 
+	// MayBeIngress means HOST:443, which is either an ingress or a native port.
+	MayBeIngress bool
+
 	hasScheme bool
 }
 
@@ -70,6 +73,7 @@ func parseAddress(text string, isNative bool) (Address, error) {
 		a.Port, a.Fallback = port-1, port
 	default:
 		a.Port, a.Fallback = port, port-1
+		a.MayBeIngress = isNative && !hasScheme
 	}
 	return a, nil
 }

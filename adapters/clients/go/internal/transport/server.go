@@ -88,6 +88,9 @@ func (s *server) roundTrip(ctx context.Context, e exchange) (*response, error) {
 	if port := s.httpPort.Load(); port != 0 {
 		return s.roundTripAt(ctx, int(port), e)
 	}
+	if s.host.MayBeIngress && s.host.proxy == nil && s.isOnlyFallbackOpen(ctx) {
+		return s.roundTripAt(ctx, s.host.Fallback, e)
+	}
 	res, err := s.roundTripAt(ctx, s.host.Port, e)
 	isGuess := s.host.Fallback > s.host.Port // the user has not named the first port
 	if s.host.Fallback == 0 || !errors.Is(err, errNotHTTP) && !(isGuess && (isRefused(err) || isProxyRefusal(err))) {

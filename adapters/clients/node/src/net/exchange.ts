@@ -6,6 +6,7 @@ import { urlToHttpOptions } from "node:url";
 import { portOf } from "../settings/address.js";
 import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
 import { type Route, connectionFor, skipsCheck, whenReady } from "./pool.js";
+import { isOnlyLowerPortOpen } from "./ports.js";
 import { ProxyFailure, openTunnel } from "./tunnel.js";
 
 /** The codes with which OpenSSL and Node.js refuse a certificate. */
@@ -46,16 +47,17 @@ export class Exchange {
     #request: http.ClientRequest | undefined;
     /** The connection to a proxy, until that has answered. */
     #toProxy: Socket | undefined;
+    #portRace: AbortController | undefined;
     #hasWritten = false;
     #isClosed = false;
 
-    constructor(outgoing: Outgoing, deliver: (transmit: Transmit) => Promise<Incoming>) {
+    constructor(outgoing: Outgoing, deliver: (transmit: Transmit, exchange: Exchange) => Promise<Incoming>) {
         this.#outgoing = outgoing;
-        this.answer = deliver((route) => this.#transmit(route));
+        this.answer = deliver((route) => this.#transmit(route), this);
     }
 
     get isConnecting(): boolean {
-        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? false;
+        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? this.#portRace !== undefined;
     }
 
     /** Closes the connection, unless the answer is complete. */
@@ -63,6 +65,14 @@ export class Exchange {
         this.#isClosed = true;
         this.#request?.destroy();
         this.#toProxy?.destroy();
+        this.#portRace?.abort();
+    }
+
+    async needsLowerPort(ip: string, port: number): Promise<boolean> {
+        if (this.#isClosed) return false;
+        this.#portRace = new AbortController();
+        const options = { signals: [this.#portRace.signal], background: this.#outgoing.background };
+        return isOnlyLowerPortOpen(ip, port, options).finally(() => (this.#portRace = undefined));
     }
 
     #tunnel({ url, ip, proxy }: Route): Promise<Socket> {

@@ -117,9 +117,9 @@ export class Server {
             ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
             ...outgoing.headers,
         };
-        return new Exchange({ ...outgoing, headers }, async (transmit) => {
+        return new Exchange({ ...outgoing, headers }, async (transmit, exchange) => {
             if (!this.ip) await this.name.resolved();
-            return this.#sendToEitherPort(async (url) => {
+            return this.#sendToEitherPort(exchange, async (url) => {
                 const route = { url, ip: this.ip!, proxy: this.#host.proxy, ca, authority };
                 const incoming = await this.#sendWithEitherTrust(route, transmit);
                 this.#cancelledAt = undefined;
@@ -130,14 +130,16 @@ export class Server {
     }
 
     /** Until a port has answered, either may be the HTTP port. */
-    async #sendToEitherPort(sendTo: (url: URL) => Promise<Incoming>): Promise<Incoming> {
+    async #sendToEitherPort(exchange: Exchange, sendTo: (url: URL) => Promise<Incoming>): Promise<Incoming> {
         if (this.#known) return sendTo(this.#known);
         const { address } = this.place;
+        const other = () => Object.assign(new URL(address), { port: String(address.fallback) });
+        if (address.mayBeIngress && !this.#host.proxy && (await exchange.needsLowerPort(this.ip!, portOf(address))))
+            return sendTo(other());
         return sendTo(address).catch(async (first: unknown) => {
             const isWrongPort = isNotHttp(first) || (address.isLowered && isClosed(first));
             if (!address.fallback || !isWrongPort) throw first;
-            const other = Object.assign(new URL(address), { port: String(address.fallback) });
-            return sendTo(other).catch((second: unknown) => {
+            return sendTo(other()).catch((second: unknown) => {
                 throw isNotHttp(second) || isClosed(second) ? first : second;
             });
         });

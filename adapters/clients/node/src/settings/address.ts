@@ -9,6 +9,8 @@ export class Address extends URL {
     fallback: number | undefined;
     /** Whether `port` is one below the port that the user has named. */
     isLowered = false;
+    /** It was given as HOST:443, which is either an ingress or a native port. */
+    mayBeIngress = false;
     /** The API key is from a file that does not list this address. The system's authorities do not suffice then. */
     needsProof = false;
 
@@ -55,6 +57,7 @@ function addressOf(address: string, { isNative, prefersTls }: Reading): Address 
     const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
     if (Number(port) > 0) {
         url.isLowered = isNative && !hasScheme && Number(port) !== HTTPS_PORT;
+        url.mayBeIngress = isNative && !hasScheme && !url.isLowered;
         url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
     }
     if (hasScheme) return url;

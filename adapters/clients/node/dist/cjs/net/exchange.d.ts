@@ -27,8 +27,9 @@ export type Transmit = (route: Route) => Promise<Incoming>;
 export declare class Exchange {
     #private;
     readonly answer: Promise<Incoming>;
-    constructor(outgoing: Outgoing, deliver: (transmit: Transmit) => Promise<Incoming>);
+    constructor(outgoing: Outgoing, deliver: (transmit: Transmit, exchange: Exchange) => Promise<Incoming>);
     get isConnecting(): boolean;
     /** Closes the connection, unless the answer is complete. */
     close(): void;
+    needsLowerPort(ip: string, port: number): Promise<boolean>;
 }

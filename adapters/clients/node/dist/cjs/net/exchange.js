@@ -8,6 +8,7 @@ const node_url_1 = require("node:url");
 const address_js_1 = require("../settings/address.js");
 const authority_js_1 = require("./authority.js");
 const pool_js_1 = require("./pool.js");
+const ports_js_1 = require("./ports.js");
 const tunnel_js_1 = require("./tunnel.js");
 /** The codes with which OpenSSL and Node.js refuse a certificate. */
 const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
@@ -20,20 +21,29 @@ class Exchange {
     #request;
     /** The connection to a proxy, until that has answered. */
     #toProxy;
+    #portRace;
     #hasWritten = false;
     #isClosed = false;
     constructor(outgoing, deliver) {
         this.#outgoing = outgoing;
-        this.answer = deliver((route) => this.#transmit(route));
+        this.answer = deliver((route) => this.#transmit(route), this);
     }
     get isConnecting() {
-        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? false;
+        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? this.#portRace !== undefined;
     }
     /** Closes the connection, unless the answer is complete. */
     close() {
         this.#isClosed = true;
         this.#request?.destroy();
         this.#toProxy?.destroy();
+        this.#portRace?.abort();
+    }
+    async needsLowerPort(ip, port) {
+        if (this.#isClosed)
+            return false;
+        this.#portRace = new AbortController();
+        const options = { signals: [this.#portRace.signal], background: this.#outgoing.background };
+        return (0, ports_js_1.isOnlyLowerPortOpen)(ip, port, options).finally(() => (this.#portRace = undefined));
     }
     #tunnel({ url, ip, proxy }) {
         const socket = (this.#toProxy = (0, node_net_1.connect)({ host: ip, port: (0, address_js_1.portOf)(proxy.url), noDelay: true }));

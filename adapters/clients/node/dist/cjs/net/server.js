@@ -100,10 +100,10 @@ class Server {
             ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
             ...outgoing.headers,
         };
-        return new exchange_js_1.Exchange({ ...outgoing, headers }, async (transmit) => {
+        return new exchange_js_1.Exchange({ ...outgoing, headers }, async (transmit, exchange) => {
             if (!this.ip)
                 await this.name.resolved();
-            return this.#sendToEitherPort(async (url) => {
+            return this.#sendToEitherPort(exchange, async (url) => {
                 const route = { url, ip: this.ip, proxy: this.#host.proxy, ca, authority };
                 const incoming = await this.#sendWithEitherTrust(route, transmit);
                 this.#cancelledAt = undefined;
@@ -114,16 +114,18 @@ class Server {
         });
     }
     /** Until a port has answered, either may be the HTTP port. */
-    async #sendToEitherPort(sendTo) {
+    async #sendToEitherPort(exchange, sendTo) {
         if (this.#known)
             return sendTo(this.#known);
         const { address } = this.place;
+        const other = () => Object.assign(new URL(address), { port: String(address.fallback) });
+        if (address.mayBeIngress && !this.#host.proxy && (await exchange.needsLowerPort(this.ip, (0, address_js_1.portOf)(address))))
+            return sendTo(other());
         return sendTo(address).catch(async (first) => {
             const isWrongPort = isNotHttp(first) || (address.isLowered && isClosed(first));
             if (!address.fallback || !isWrongPort)
                 throw first;
-            const other = Object.assign(new URL(address), { port: String(address.fallback) });
-            return sendTo(other).catch((second) => {
+            return sendTo(other()).catch((second) => {
                 throw isNotHttp(second) || isClosed(second) ? first : second;
             });
         });

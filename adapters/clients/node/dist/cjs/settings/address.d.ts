@@ -4,6 +4,8 @@ export declare class Address extends URL {
     fallback: number | undefined;
     /** Whether `port` is one below the port that the user has named. */
     isLowered: boolean;
+    /** It was given as HOST:443, which is either an ingress or a native port. */
+    mayBeIngress: boolean;
     /** The API key is from a file that does not list this address. The system's authorities do not suffice then. */
     needsProof: boolean;
     get isLoopback(): boolean;

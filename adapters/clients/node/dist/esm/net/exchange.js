@@ -5,6 +5,7 @@ import { urlToHttpOptions } from "node:url";
 import { portOf } from "../settings/address.js";
 import { CANNOT_CHECK, HandshakeFailure, Untrusted } from "./authority.js";
 import { connectionFor, skipsCheck, whenReady } from "./pool.js";
+import { isOnlyLowerPortOpen } from "./ports.js";
 import { ProxyFailure, openTunnel } from "./tunnel.js";
 const CERTIFICATE_CODE = /^(?!ERR_SSL).*CERT|^UNABLE_TO_VERIFY/;
 const CANNOT_TUNNEL = "this runtime or HTTP mock cannot use a proxy: set TENURE_PROXY=none";
@@ -13,19 +14,28 @@ export class Exchange {
     #outgoing;
     #request;
     #toProxy;
+    #portRace;
     #hasWritten = false;
     #isClosed = false;
     constructor(outgoing, deliver) {
         this.#outgoing = outgoing;
-        this.answer = deliver((route) => this.#transmit(route));
+        this.answer = deliver((route) => this.#transmit(route), this);
     }
     get isConnecting() {
-        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? false;
+        return (this.#toProxy ?? this.#request?.socket)?.connecting ?? this.#portRace !== undefined;
     }
     close() {
         this.#isClosed = true;
         this.#request?.destroy();
         this.#toProxy?.destroy();
+        this.#portRace?.abort();
+    }
+    async needsLowerPort(ip, port) {
+        if (this.#isClosed)
+            return false;
+        this.#portRace = new AbortController();
+        const options = { signals: [this.#portRace.signal], background: this.#outgoing.background };
+        return isOnlyLowerPortOpen(ip, port, options).finally(() => (this.#portRace = undefined));
     }
     #tunnel({ url, ip, proxy }) {
         const socket = (this.#toProxy = connect({ host: ip, port: portOf(proxy.url), noDelay: true }));

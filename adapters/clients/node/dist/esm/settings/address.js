@@ -4,6 +4,7 @@ const HTTPS_PORT = 443;
 export class Address extends URL {
     fallback;
     isLowered = false;
+    mayBeIngress = false;
     needsProof = false;
     get isLoopback() {
         return /^(localhost|127(\.\d+){3}|\[::1\])$/.test(this.hostname);
@@ -32,6 +33,7 @@ function addressOf(address, { isNative, prefersTls }) {
     const port = /^(?:\w+:\/\/)?[^/]*:(\d+)(\/|$)/.exec(address)?.[1];
     if (Number(port) > 0) {
         url.isLowered = isNative && !hasScheme && Number(port) !== HTTPS_PORT;
+        url.mayBeIngress = isNative && !hasScheme && !url.isLowered;
         url.fallback = url.isLowered ? Number(port) : Number(port) - 1;
     }
     if (hasScheme)

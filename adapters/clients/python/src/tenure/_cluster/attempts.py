@@ -138,7 +138,9 @@ class Attempts:
 
     def make(self, server: Server, index: str) -> Steps[Answer]:
         """Makes one attempt."""
-        return at_either_port(server.host.address, lambda url: self._at_port(server, url, index))
+        return at_either_port(
+            server, self._spawner, self.timeout(), lambda url: self._at_port(server, url, index)
+        )
 
     def _at_port(self, server: Server, url: str, index: str) -> Steps[Answer]:
         attempt = functools.partial(self._counted, server, url, index)

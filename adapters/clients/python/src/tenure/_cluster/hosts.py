@@ -10,6 +10,7 @@ from .._settings.sources import Settings
 from .._steps import Failed, Result, Spawner, Steps
 from .._time import now
 from .._transport.background import Background
+from .._transport.ports import is_only_lower_port_open
 
 _RESOLVE_INTERVAL = 1.0
 
@@ -25,6 +26,23 @@ class Server:
     failed: float = -math.inf
     """The time of its last failure."""
     chain_fetch: Background | None = None
+    _port_race: Background | None = None
+    _has_lower_port_won: bool = False
+
+    def needs_lower_port(self, spawner: Spawner, seconds: float) -> Steps[bool]:
+        """Finds that out once for all requests that begin together."""
+        address = self.host.address
+        if not address.may_be_ingress or self.host.proxy:
+            return False
+        port = split(address.url).port
+
+        def race() -> None:
+            self._has_lower_port_won = is_only_lower_port_open(self.ip, port, seconds)
+
+        if not self._port_race or not self._port_race.is_running():
+            self._port_race = Background(race)
+        yield from self._port_race.wait(spawner, seconds, "the server")
+        return self._has_lower_port_won
 
     def __str__(self) -> str:
         url = self.host.address.url
@@ -71,8 +89,13 @@ class Host:
         self.servers = [known.get(ip) or Server(self, ip) for ip in ips]
 
 
-def at_either_port(address: Address, attempt: Callable[[str], Steps[Result]]) -> Steps[Result]:
+def at_either_port(
+    server: Server, spawner: Spawner, seconds: float, attempt: Callable[[str], Steps[Result]]
+) -> Steps[Result]:
     """Until one of a server's two ports has answered, either may be the HTTP port."""
+    address = server.host.address
+    if address.fallback and (yield from server.needs_lower_port(spawner, seconds)):
+        return (yield from attempt(address.fallback))
     try:
         return (yield from attempt(address.url))
     except Failed as first:

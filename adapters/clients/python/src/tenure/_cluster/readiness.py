@@ -32,7 +32,7 @@ def check_ready(
     def at_port(url: str) -> Steps[Response | None]:
         return with_trust(settings, spawner, server, url, lambda: seconds, lambda: ask(url))
 
-    ready = yield from at_either_port(host.address, at_port)
+    ready = yield from at_either_port(server, spawner, seconds, at_port)
     if not ready:
         raise Failed("no answer", "timeout")
     if ready.status != 200 or ready.group != group:

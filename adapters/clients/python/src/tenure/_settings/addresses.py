@@ -52,6 +52,8 @@ class Address:
     """The other place, if the user has named a port."""
     is_lowered: bool = False
     """Whether `url` is one below the port that the user has named."""
+    may_be_ingress: bool = False
+    """It was given as HOST:443, which is either an ingress or a native port."""
 
     def is_same_server(self, other: "Address") -> bool:
         """Whether both have the same host, and either port in common."""
@@ -100,7 +102,7 @@ def _address(address: str, needs_tls: bool, is_native: bool) -> Address:
         return Address(url)
     if is_native and not parts.scheme and port != _HTTPS_PORT:
         return Address(at(port - 1), url, is_lowered=True)
-    return Address(url, at(port - 1))
+    return Address(url, at(port - 1), may_be_ingress=is_native and not parts.scheme)
 
 
 def bracketed(host: str) -> str:

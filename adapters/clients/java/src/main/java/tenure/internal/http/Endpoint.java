@@ -105,6 +105,9 @@ public final class Endpoint {
         if (httpPort != 0) {
             return sendToPort(httpPort, exchange, isOverflow);
         }
+        if (address.mayBeIngress() && proxy.isEmpty() && PortRace.isOnlyLowerOpen(ip, address.port(), threads)) {
+            return sendToPort(address.fallbackPort(), exchange, isOverflow);
+        }
         try {
             return sendToPort(address.port(), exchange, isOverflow);
         } catch (IOException failure) {

@@ -21,14 +21,21 @@ import java.util.stream.Stream;
  * @param prefix the path at which a proxy serves the API
  * @param fallbackPort tried second, or 0
  * @param isUnlisted the API key is from a file that does not list this address, so it may be of another cluster
+ * @param mayBeIngress it was given as HOST:443, which is either an ingress or a native port
  */
-public record Address(String scheme, String host, int port, int fallbackPort, String prefix, boolean isUnlisted) {
+public record Address(
+        String scheme, String host, int port, int fallbackPort, String prefix,
+        boolean isUnlisted, boolean mayBeIngress) {
     private static final int DEFAULT_PORT = 7600;
     private static final int MAX_PORT = 65_535;
     // java.net.URI refuses the underscores that the names of containers often have.
     private static final Pattern FORM = Pattern.compile("(?i)(?:(?<scheme>https?)://)?"
         + "(?<host>\\[[\\da-f:.]{2,45}]|[\\w.-]{1,254})(?::(?<port>\\d{1,5}))?(?<prefix>/[\\w/.~%+=:@-]*)?");
     private static final Pattern IPV4 = Pattern.compile("(?:(?:25[0-5]|2[0-4]\\d|1?\\d?\\d)(?:\\.(?!$)|$)){4}");
+
+    public Address(String scheme, String host, int port, int fallbackPort, String prefix, boolean isUnlisted) {
+        this(scheme, host, port, fallbackPort, prefix, isUnlisted, false);
+    }
 
     /** Reads lists whose addresses are separated by commas or spaces. */
     static List<Address> parseAll(List<String> lists, boolean isNative) {
@@ -60,7 +67,7 @@ public record Address(String scheme, String host, int port, int fallbackPort, St
         int port = Integer.parseInt(parts.group("port"));
         return isNative && scheme.isEmpty() && port != 443 // that is a proxy's, and a firewall may drop 442
             ? new Address(scheme, host, port - 1, port, prefix, false)
-            : new Address(scheme, host, port, port - 1, prefix, false);
+            : new Address(scheme, host, port, port - 1, prefix, false, isNative && scheme.isEmpty());
     }
 
     private static boolean hasValidParts(Matcher parts) {

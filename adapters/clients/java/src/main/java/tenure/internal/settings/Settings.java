@@ -195,6 +195,7 @@ public final class Settings {
             scheme = ca.isPresent() || apiKey().wasIssuedWithTls() || !given.isLoopback() ? "https" : "http";
         }
         boolean isUnlisted = keySource != null && keySource.file().isPresent() && !keySource.lists(given);
-        return new Address(scheme, given.host(), given.port(), given.fallbackPort(), given.prefix(), isUnlisted);
+        return new Address(
+            scheme, given.host(), given.port(), given.fallbackPort(), given.prefix(), isUnlisted, given.mayBeIngress());
     }
 }

@@ -65,6 +65,6 @@ class ForwardProxyTest {
 
     @Test
     void port443IsTriedAsGiven() {
-        assertEquals(new Address("https", "locks.example", 443, 442, "", false), address("locks.example:443"));
+        assertEquals(new Address("https", "locks.example", 443, 442, "", false, true), address("locks.example:443"));
     }
 }
