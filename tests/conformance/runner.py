@@ -22,6 +22,7 @@ import sites
 from cases import ALONE, CASES, HEAVY, NEEDS, SLOW, TIMED, Case, check_loss, tls_choices
 from cluster import Cluster
 from program import ENVIRONMENT, Program, installed
+from results import Result
 from scene import Clusters, Driver, Refused, Scene, Unsafe
 
 HERE = Path(__file__).resolve().parent
@@ -29,6 +30,7 @@ ROOT = HERE.parent.parent
 PYTHON = ROOT / "adapters/clients/python"
 NODE = ROOT / "adapters/clients/node"
 MANUAL = (ROOT / "README.md", ROOT / "docs/use/clients.md")
+GUIDES = tuple(ROOT.glob("docs/guides/*.md"))
 # A folder for each release that has these clients, with programs that were written for them.
 PROGRAMS = ROOT / "tests/released/programs"
 RELEASES = ROOT / "tests/released/releases.txt"
@@ -111,6 +113,22 @@ class Run:
         else:
             self.passed += 1
             print(f"test {name} ... ok <{time.monotonic() - began:.1f}s>", flush=True)
+
+    async def test_if_changed(
+        self, name: str, body: Callable[[], Awaitable[object]], *pages: Path
+    ) -> None:
+        """For a test that depends only on its package, the program, the suite and these pages."""
+
+        async def run_or_reuse() -> None:
+            result = Result(self.room, name, sorted(pages))
+            if result.is_reusable():
+                print(f"note: reused the result of {name}, whose inputs are unchanged")
+                return
+            result.forget()
+            await body()
+            result.note_success()
+
+        await self.test(name, run_or_reuse)
 
     def skips(self, need: str, name: str) -> bool:
         """Whether `TENURE_SKIP` has what this test needs. If so, reports it as skipped."""
@@ -284,14 +302,15 @@ class Run:
         for script in scripts:
             name = f"{language}::{script.name}"
             if not (script.name.startswith("client_of") and self.skips("releases", name)):
-                await self.test(name, partial(self.output, script))
+                test = self.test_if_changed if script.name.startswith("own_tests") else self.test
+                await test(name, partial(self.output, script))
 
     async def python_checks(self) -> None:
         types, generator = PYTHON / "src/tenure/_schema.py", PYTHON / "generate.py"
         await self.test(
             "python::types", lambda: self.is_generated(types, sys.executable, generator)
         )
-        await self.test(
+        await self.test_if_changed(
             "python::own_tests",
             lambda: self.output(sys.executable, PYTHON / "tests/test_client.py"),
         )
@@ -305,12 +324,12 @@ class Run:
         assert tests
         await self.test("node::types", lambda: self.is_generated(types, "node", generator))
         own = ["node", "--test", "--test-force-exit"]  # a failed test may still hold a lock
-        await self.test("node::own_tests", lambda: self.output(*own, *tests))
+        await self.test_if_changed("node::own_tests", lambda: self.output(*own, *tests))
         await self.test("node::examples", lambda: self.examples("js", *MANUAL))
         await self.test("node::readme", lambda: self.examples("js", NODE / "README.md"))
         await self.programs("node", self.node_program)
-        await self.test("node::github_action", partial(self.github_action, "action.test.mjs"))
-        await self.test("node::lost_locks", partial(self.github_action, "losses.test.mjs"))
+        for name, file in (("github_action", "action.test.mjs"), ("lost_locks", "losses.test.mjs")):
+            await self.test_if_changed(f"node::{name}", partial(self.github_action, file), *GUIDES)
 
     async def github_action(self, tests: str) -> None:
         """It runs in the clone, as on a runner, and changes the users of a server of its own."""
