@@ -16,16 +16,19 @@ after(async () => {
   await server?.remove();
 });
 
-/** Runs in the page. An answer that names the holder seems to take a minute. From then on, only `passTime` moves the clock of the pauses. */
+/** Runs in the page. An answer that names the holder seems to take a minute. Until the next request, only `passTime` moves the clock. */
 function slowDownAnswers() {
   const [realFetch, realNow] = [window.fetch, performance.now.bind(performance)];
-  let time;
-  performance.now = () => time ?? realNow();
-  window.passTime = (ms) => (time = performance.now() + ms);
+  let stoppedAt, passed = 0;
+  performance.now = () => (stoppedAt ?? realNow()) + passed;
+  window.passTime = (ms) => (passed += ms);
   window.fetch = async (address, options) => {
+    if (!address.includes("/locks/-") || options.method) return realFetch(address, options);
+    stoppedAt = undefined;
     const answer = await realFetch(address, options);
-    if (address.includes("/locks/-") && !options.method && (await answer.clone().text()).includes("carol")) window.passTime(60_000);
-    return answer;
+    const text = await answer.text();
+    if (text.includes("carol")) [stoppedAt, passed] = [realNow(), passed + 60_000];
+    return new Response(text, answer);
   };
 }
 
@@ -42,8 +45,8 @@ test("after a slow answer, the user's own change shows without a pause", async (
   const { page, holders } = await openHeldLock(context, "own");
   await page.getByRole("button", { name: "Force-unlock …" }).click();
   const dialog = page.getByRole("dialog");
-  for (const label of ["Reason", "Your name"]) await dialog.getByLabel(label).fill("dan");
-  await dialog.getByRole("button", { name: "Force-unlock" }).click();
+  await dialog.getByLabel("Reason").fill("stuck");
+  await dialog.getByRole("button", { name: "Take the lock" }).click();
   await dialog.getByRole("button", { name: "Close" }).click();
   await holders.waitFor({ state: "detached" });
   assert.deepEqual(page.errors, []);
