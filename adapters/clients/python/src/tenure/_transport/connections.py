@@ -40,7 +40,7 @@ _NETWORK_ERRORS = (ConnectionError, ssl.SSLError)
 _SOCKET_MODULES = ("socket", "ssl", "gevent", "eventlet")
 _TIMED_OUT = re.compile(r"(.*The \w+ operation )?timed out")
 _HEADERS = re.compile(
-    rb"\r\n(lock-index|content-length|transfer-encoding|connection|tenure-\w+): *([^\r]*)"
+    rb"\r\n(lock-index|content-length|transfer-encoding|connection|tenure-[\w-]+): *([^\r]*)"
 )
 
 
@@ -85,9 +85,10 @@ def _plain(data: bytes) -> Response | None:
     found = _HEADERS.findall(head.lower())
     headers = dict(found)
     index, length = headers.pop(b"lock-index", None), headers.pop(b"content-length", None)
-    if index is None or length != b"%d" % len(content) or len(found) != 2:
+    expiry = headers.pop(b"tenure-key-expires-in", b"").decode("latin-1") or None
+    if index is None or length != b"%d" % len(content) or len(found) != (3 if expiry else 2):
         return None
-    return Response(200, index.decode("latin-1"), content)
+    return Response(200, index.decode("latin-1"), content, key_expires_in=expiry)
 
 
 def patched_gevent() -> Any:
