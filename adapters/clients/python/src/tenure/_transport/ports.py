@@ -31,9 +31,7 @@ def is_only_lower_port_open(ip: str, port: int, seconds: float) -> bool:
             ready = selector.select(min(within, began + seconds - now()))
             if not ready and now() >= began + seconds:
                 raise Failed("no answer", "timeout", is_unapplied=True)
-            with contextlib.suppress(OSError):
-                return any(key.fileobj is sock for key, _ in ready) and bool(sock.getpeername())
-            return False
+            return any(key.fileobj is sock for key, _ in ready) and _is_connected(sock)
 
         named = connect(port)
         if opens(named, _HEAD_START):
@@ -45,3 +43,11 @@ def is_only_lower_port_open(ip: str, port: int, seconds: float) -> bool:
         # An open port takes about as long as a refusal.
         return opens(lower, now() - began + _HEAD_START)
     return False
+
+
+def _is_connected(sock: socket.socket) -> bool:
+    """A connection that has failed at once leaves no `SO_ERROR`."""
+    try:
+        return not sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) and bool(sock.getpeername())
+    except OSError:
+        return False
