@@ -303,12 +303,20 @@ class Rules(Core):
         self.assertAlmostEqual(self.time + lease.left(), 1 + 3 * 0.999 - 0.75)
         self.assertFalse(any(attempt.is_open for attempt in self.attempts))
 
-    def test_a_renewal_has_at_most_two_open_attempts(self) -> None:
+    def test_the_first_attempt_of_a_renewal_outlasts_those_at_other_servers(self) -> None:
+        self.script(answer(ttl_ms=3000), answer(ttl_ms=3000), None)
+        lease = self.lease()
+        lease.start(self)
+        self.time, self.delay = 1, 1.15
+        self.perform(lease.renew())
+        self.assertAlmostEqual(self.time + lease.left(), 1 + 3 * 0.999 - 0.75)
+
+    def test_a_renewal_has_at_most_three_open_attempts(self) -> None:
         lease, counts = self.lease(), []
         self.serve = lambda send: counts.append(sum(each.is_open for each in self.attempts))
         with self.assertLogs("tenure"):
             self.perform(lease.renew())
-        self.assertEqual(set(counts[1:]), {1})
+        self.assertEqual(set(counts[1:]), {1, 2})
 
     def test_no_attempt_outlives_its_key(self) -> None:
         self.client = tenure.Client("http://a", patience="forever")

@@ -22,7 +22,7 @@ _LATE_POLL = 0.02
 _SCARCE_POLL = 0.05
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class _Sent:
     """An attempt that awaits its answer."""
 
@@ -49,8 +49,8 @@ class Attempts:
         # The factor of the first timeout.
         self._growth = 1
         self._traceparent = servers.trace()
-        # The last attempt that timed out, if attempts overlap.
-        self._overdue: _Sent | None = None
+        # Up to two attempts that timed out, if attempts overlap.
+        self._overdue: list[_Sent] = []
         self._sent_key: str | None = None
         self._has_failed = self._has_left_early = False
         self._turns = servers.turns(spawner, is_renewal=request.overlaps)
@@ -132,9 +132,9 @@ class Attempts:
         self._growth = 1
 
     def close(self) -> None:
-        """Closes the attempt that is still open."""
+        """Closes the attempts that are still open."""
         self._end_turn()
-        self._keep_open(None)
+        self._close_overdue(kept=0)
 
     def make(self, server: Server, index: str) -> Steps[Answer]:
         """Makes one attempt."""
@@ -187,10 +187,11 @@ class Attempts:
                 leaves = may_leave and has_better
                 if seconds == left or leaves:
                     self._has_left_early |= leaves
-                    self._keep_open(sent if request.overlaps else None)
+                    if request.overlaps:
+                        self._keep_open(sent)
                     raise Failed("no answer", "timeout")
         finally:
-            if sent is not self._overdue:
+            if sent not in self._overdue:
                 sent.exchange.close()
 
     def _end_of_attempt(self, began: float, timeout: float, is_old: bool) -> float:
@@ -204,10 +205,15 @@ class Attempts:
             end = min(end, last)
         return min(end, request.ends)
 
-    def _keep_open(self, sent: _Sent | None) -> None:
-        if self._overdue:
-            self._overdue.exchange.close()
-        self._overdue = sent
+    def _keep_open(self, sent: _Sent) -> None:
+        """The oldest stays until its server times out again, since others must first connect."""
+        is_repeated = self._overdue and self._overdue[0].server is sent.server
+        self._close_overdue(kept=0 if is_repeated else 1)
+        self._overdue.append(sent)
+
+    def _close_overdue(self, kept: int) -> None:
+        while len(self._overdue) > kept:
+            self._overdue.pop().exchange.close()
 
     def pause(self, seconds: float) -> Steps[Answer | None]:
         """Returns early if an attempt that has timed out is answered."""
@@ -217,15 +223,16 @@ class Attempts:
         return None
 
     def _late_answer(self, seconds: float) -> Steps[Answer | None]:
-        """Waits for the attempt that has timed out. Its failure has been counted."""
-        sent = self._overdue
-        assert sent, "only an open attempt can be answered"
-        try:
-            if response := (yield Receive(sent.exchange, seconds)):
-                return self._answer(sent, response)
-        except Failed as failure:
-            failure.forget_frames()
-            self._keep_open(None)
+        """Waits for the attempts that have timed out. Their failures have been counted."""
+        share = seconds / len(self._overdue)
+        for sent in self._overdue.copy():
+            try:
+                if response := (yield Receive(sent.exchange, share)):
+                    return self._answer(sent, response)
+            except Failed as failure:
+                failure.forget_frames()
+                self._overdue.remove(sent)
+                sent.exchange.close()
         return None
 
     def _answer(self, sent: _Sent, response: Response) -> Answer:
