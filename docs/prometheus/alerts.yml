@@ -34,6 +34,13 @@ groups:
         annotations:
           summary: "The leader of {{ $labels.job }} does not hear server {{ $labels.member }}"
           description: "The cluster survives one failure less. Start that server, or check the network to its peer port."
+      - alert: TenureVoterMissing
+        expr: max by (job) (tenure_voter_missing) == 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.job }} has only two voters left, and survives no failure"
+          description: "Start a third server; `tenure member invite` prints its invitation."
       - alert: TenureCutOff
         expr: tenure_has_leader == 0 and on (job) max by (job) (tenure_has_leader) == 1
         for: 5m

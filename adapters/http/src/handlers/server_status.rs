@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{NodeId, TraceId};
-use tenure_core::config::{Config, Member};
+use tenure_core::config::{Config, Member, SharedConfig};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_rt::clock::{self, millis};
@@ -23,6 +23,17 @@ use tenure_rt::spawn;
 
 /// How long a server may take to report its status.
 const TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Whether the cluster has shrunk to two voters.
+pub(crate) fn is_voter_missing(state: &AppState, shared: &SharedConfig) -> bool {
+    let voters = |config: &SharedConfig| config.membership().seats().len();
+    let had_more = |genesis| match voters(&genesis) {
+        // The second voter begins epoch 2. Of later epochs, only their number is stored.
+        1 => shared.epoch().get() > 2 && shared.highest_node_id().get() > 2,
+        founders => founders > 2,
+    };
+    voters(shared) == 2 && SharedConfig::parse(&state.genesis).is_ok_and(had_more)
+}
 
 documents! {
     /// The status of a server. One of another version may report fewer fields.
@@ -60,6 +71,8 @@ documents! {
         change: u64 = config.shared().version().change.get(),
         hash: String = format_config_hash(config.shared().version()),
         epoch: u64 = config.shared().epoch().get(),
+        /// The cluster has two voters, and was built with more.
+        voter_missing?: bool = is_voter_missing(state, config.shared()),
         decided: u64 = numbers.integer_value("tenure_log_decided_slot"),
         applied: u64 = numbers.integer_value("tenure_log_applied_slot"),
         elections_won: u64 = numbers.integer_value("tenure_elections_won_total"),

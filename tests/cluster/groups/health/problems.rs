@@ -114,6 +114,12 @@ fn member_silent(alert: Alert) {
     alert.assert_reported(&groups, 0..2);
 }
 
+fn voter_missing(alert: Alert) {
+    let groups = Groups::three(&[]);
+    groups.operate(HOME, "member demote 3");
+    alert.assert_reported(&groups, 0..3);
+}
+
 fn no_leader(alert: Alert) {
     let mut groups = Groups::three(&[]);
     groups.servers[1].kill();
@@ -553,6 +559,7 @@ problems! {
     "TenureTokenKeysDiffer": token_keys_differ,
     "TenureUpgradeUnfinished": upgrade_unfinished,
     "TenureUserWithoutKey": user_without_key,
+    "TenureVoterMissing": voter_missing,
     "TenureWrongAddress": wrong_address,
     "TenureZoneClosed": zone_closed,
     "TenureZoneWithoutGroup": zone_without_group,

@@ -2,6 +2,7 @@
 //! anew, so a zone or group that is gone leaves no series behind.
 
 use crate::context::AppState;
+use crate::handlers::server_status::is_voter_missing;
 use prometheus::proto::MetricFamily;
 use prometheus::{Counter, GaugeVec, Opts, Registry};
 use std::time::Duration;
@@ -69,6 +70,9 @@ impl Scrape {
             help,
             config.shared().is_draining(config.me()),
         );
+        let help = "Whether the cluster has two voters, and was built with more.";
+        let is_missing = is_voter_missing(state, config.shared());
+        self.gauge("tenure_voter_missing", help, is_missing);
         let help = "1 for a voter or an observer, and 0 for a quorum-only server.";
         self.gauge("tenure_serves_clients", help, config.takes_clients());
         let help = "Most connections of each protocol that this server accepts. Below 1,000, raise its limit on open files.";

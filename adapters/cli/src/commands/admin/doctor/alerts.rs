@@ -37,6 +37,7 @@ alerts! {
         NO_LEADER = "TenureNoLeader",
         CUT_OFF = "TenureCutOff",
         MEMBER_SILENT = "TenureMemberSilent",
+        VOTER_MISSING = "TenureVoterMissing",
         GIVES_NO_LOCKS = "TenureGivesNoLocks",
         ELECTIONS = "TenureElections";
     "log": BEHIND = "TenureBehind";
