@@ -1,4 +1,4 @@
-//! A file with `[members]` still starts its server after a restore or a replacement.
+//! A file with `[members]` or `hosts` still starts its server after a restore or a replacement.
 
 use crate::tls::output_text;
 use std::fs;
@@ -115,4 +115,93 @@ fn a_successor_restarts_with_an_extended_list() {
 #[test]
 fn a_founder_refuses_the_data_of_another() {
     assert_other_data_is_refused(&mut start_with_lock());
+}
+
+/// Gives each of these servers a file with `hosts`. They need `id`, because they share a machine.
+fn write_hosts(members: &Members, listed: &[usize]) {
+    let hosts = Vec::from_iter(listed.iter().map(|it| members.http(*it).to_string()));
+    for (id, member) in (1..).zip(listed) {
+        let text = format!(
+            "cluster = 'kill'\nid = {id}\ndata = 'data-{member}'\ntoken_key = 'token.key'\nhosts = {hosts:?}"
+        );
+        write_file(members, *member, &text);
+    }
+}
+
+fn bootstrap(members: &mut Members, member: usize) {
+    let mut serve = members.command(member);
+    members.start_with(member, serve.arg("--bootstrap"));
+}
+
+fn assert_exits(members: &mut Members, member: usize, cause: &str) {
+    let (code, output) = members.wait_for_exit(member);
+    assert!(code != Some(0) && output.contains(cause), "{output}");
+}
+
+#[test]
+fn hosts_create_a_cluster_only_with_bootstrap_and_only_once() {
+    let mut members = Members::new(3);
+    write_hosts(&members, &[1, 2, 3]);
+    members.start(1);
+    assert_exits(&mut members, 1, "If the cluster has never run");
+
+    bootstrap(&mut members, 1);
+    wait_until("it waits", || members.data(1).join("founding").exists());
+    members.kill(1);
+    members.start(1);
+    (2..=3).for_each(|member| bootstrap(&mut members, member));
+    wait_until("all have data", || {
+        (1..=3).all(|it| members.data(it).join("members").exists())
+    });
+
+    members.kill(3);
+    bootstrap(&mut members, 3);
+    assert_exits(&mut members, 3, "start without --bootstrap");
+    fs::remove_dir_all(members.data(3)).expect("it exists");
+    bootstrap(&mut members, 3);
+    assert_exits(&mut members, 3, "refuses server 3");
+}
+
+#[test]
+fn hosts_stay_valid_through_restores_and_in_another_order() {
+    let mut members = start_with_lock();
+    write_hosts(&members, &[3, 1, 2]);
+    assert_all_restart(&mut members);
+    for backup in ["first", "second"] {
+        run(&members, &format!("snapshot save {backup} --root 1.toml"));
+        (1..=3).for_each(|member| lose(&mut members, member));
+        let mut serve = members.command(1);
+        serve.arg("--restore").arg(members.path().join(backup));
+        members.start_with(1, &mut serve);
+        members.leader(PATIENCE);
+        join(&mut members, 3, 2);
+        join(&mut members, 2, 3);
+        assert_all_restart(&mut members);
+    }
+    (2..=3).for_each(|member| members.kill(member));
+    fs::remove_dir_all(members.data(2)).expect("it exists");
+    fs::rename(members.data(3), members.data(2)).expect("it exists");
+    assert!(run(&members, "doctor --config 2.toml").contains("2.toml is invalid"));
+    members.start(2);
+    assert_exits(&mut members, 2, "has the data of the server at");
+}
+
+#[test]
+fn doctor_warns_of_two_voters_only_if_there_were_more() {
+    let warns = |members: &Members| {
+        let report = || run(members, "doctor --root 1.toml");
+        wait_until("two vote", || report().contains("2 of 2 voters answer"));
+        report().contains("a voter was removed")
+    };
+    let mut listed = Members::new(2);
+    listed.start_all();
+    assert!(!warns(&listed));
+
+    let mut grown = Members::bootstrap(2);
+    join(&mut grown, 2, 2);
+    assert!(!warns(&grown));
+
+    let shrunk = start_with_lock();
+    shrunk.run_member_command(&["remove", "3"], &[]);
+    wait_until("it warns", || warns(&shrunk));
 }

@@ -23,6 +23,7 @@ import kubernetes_validate
 import yaml
 
 import release
+import setup_command
 from containers import PATIENCE_S, Container, Image, Kubernetes, Network, folder, run, until
 from hosts import Host, outcome
 from manual import RESTORE, ROOT, in_manual, manual_steps
@@ -243,6 +244,18 @@ def test_host_whose_directory_hides_a_key_is_told_to_open_it() -> None:
     host.write("/etc/tenure/token.key", "secret", "-m 644")
     assert "chmod o+x /etc/tenure" in host.install("tenure")
     host.execute("test ! -r /etc/tenure/token.key", "job")
+
+
+def test_hosts_follow_the_tutorial() -> None:
+    setup_command.check_tutorial(network(), results())
+
+
+def test_host_keeps_its_trial_server_if_setup_refuses() -> None:
+    setup_command.check_refusals(network(), results())
+
+
+def test_host_repeats_a_failed_setup_and_restores_a_backup() -> None:
+    setup_command.check_recovery(network(), results())
 
 
 def cron_hosts() -> list[Host]:

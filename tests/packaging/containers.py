@@ -15,6 +15,7 @@ import tempfile
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -29,7 +30,7 @@ def run(*words: object, **options: Any) -> str:
     return done.stdout
 
 
-def until(what, is_so):
+def until(what: str, is_so: Callable[[], Any]) -> Any:
     """Waits until the function returns something true, and returns that."""
     end = time.monotonic() + PATIENCE_S
     while not (found := is_so()):
@@ -96,7 +97,7 @@ class Network:
         self._numbers = itertools.count(2)
         run("ip", "-batch", "-", input="link add pods up type bridge\naddress add 10.42.0.1/24 dev pods\n")
 
-    def attach(self):
+    def attach(self) -> tuple[str, Path]:
         """Returns the address and the file of a new network namespace."""
         number, namespace = next(self._numbers), folder() / "net"
         namespace.touch()

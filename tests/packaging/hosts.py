@@ -5,7 +5,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
-from containers import PATIENCE_S, folder, run
+from containers import PATIENCE_S, Network, folder, run, until
 
 PACKAGES = ("adduser", "libc6", "libgcc-s1")
 FILES = {
@@ -39,12 +39,15 @@ class Host:
         # This machine may have Tenure installed.
         self.execute("rm -f /usr/bin/tenure /usr/lib/systemd/system/tenure.service")
 
-    def start(self, line: str, user: str = "root") -> subprocess.Popen[str]:
-        """Starts a shell whose only variable is `PATH`. That of a user is the one of cron."""
+    def shell(self, user: str = "root") -> list[str]:
+        """Words that run a shell whose only variable is `PATH`. A user has that of cron."""
         path = "/usr/sbin:/usr/bin" if user == "root" else "/usr/bin:/bin"
         words = ["nsenter", f"--net={self._namespace}", "chroot", str(self.root)]
         words += ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"]
-        words += ["env", "-i", f"PATH={path}", "sh", "-ec", line]
+        return [*words, "env", "-i", f"PATH={path}", "sh"]
+
+    def start(self, line: str, user: str = "root") -> subprocess.Popen[str]:
+        words = [*self.shell(user), "-ec", line]
         output = subprocess.PIPE
         return subprocess.Popen(
             words, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT, text=True
@@ -70,6 +73,41 @@ class Host:
         command = entry.split(maxsplit=5)[5]
         assert "%" not in command, "cron would end the command there"
         return self.start(shlex.join(["exec", "env", *variables, "sh", "-c", command]), "job")
+
+
+class Server(Host):
+    """A host whose `systemctl` is a stand-in that runs the package's unit."""
+
+    def __init__(self, name: str, network: Network, packages: Path) -> None:
+        self.address, namespace = network.attach()
+        super().__init__(namespace, packages)
+        self.write("/usr/bin/systemctl", Path("tests/packaging/systemctl.py").read_text(), "-m 755")
+        self.execute("mkdir -p /run/systemd/system /root; rm -f /usr/sbin/policy-rc.d")
+        self.execute(f"echo 127.0.1.1 {name} >>/etc/hosts")  # as Debian's installer does
+
+    def pid(self) -> str:
+        """The process ID of the service, which must run."""
+        return self.execute("systemctl is-active tenure; cat /run/tenure.pid")
+
+    def lose_disk(self) -> None:
+        self.execute("systemctl stop tenure; rm -r /var/lib/tenure")
+
+    def await_voters(self, count: int) -> None:
+        def voters() -> int:
+            _, table = outcome(self.start("tenure member ls --root /var/lib/tenure"))
+            return len(re.findall(r"^\d+ +(?:up|leads) +voter", table, re.MULTILINE))
+
+        until(f"{count} servers vote", lambda: voters() == count)
+
+    def await_silence(self, line: str) -> str:
+        """Repeats `tenure member replace` while the stopped server still counts as running."""
+
+        def attempt() -> str:
+            code, output = outcome(self.start(line))
+            assert code == 0 or " is running" in output, output
+            return "" if code else output
+
+        return str(until("the server counts as stopped", attempt))
 
 
 def outcome(process: subprocess.Popen[str]) -> tuple[int, str]:

@@ -56,6 +56,8 @@ pub(crate) struct Cli {
 pub(crate) enum CliCommand {
     /// Run a server.
     Serve(ServeArgs),
+    /// Make the Debian package's server a member of a cluster.
+    Setup(serve::setup::SetupArgs),
     /// Run a command under a lock, and stop it if the lock is lost.
     #[command(after_help = "\
 Examples:
@@ -198,6 +200,7 @@ impl CliCommand {
 pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
     match command {
         CliCommand::Serve(serve) => serve::run(&serve)?,
+        CliCommand::Setup(words) => block_on_command(serve::setup::run(&words))?,
         CliCommand::Bench(bench) => bench::run(&bench)?,
         CliCommand::TokenKey(words) => block_on_command(token_key::run(&words))?,
         CliCommand::Lock(words) => return block_on_command(lock::run(&words)).map(ExitCode::from),

@@ -38,6 +38,7 @@ pub(crate) use cluster_mismatch::{
     check_group_standing, check_not_superseded, poll_for_successor_cluster, write_superseded_marker,
 };
 pub use listed_member::check_data_fits_member_list;
+pub use lone_founder::is_lone_founder;
 pub(crate) use lone_founder::stop_if_invited_by;
 pub use restore::rehearse_restore;
 
@@ -134,6 +135,12 @@ async fn resume_move(
     copy: MovedCopy,
     lobby: &BootstrapListeners<'_>,
 ) -> Result<Option<DirectoryOwner>, StartError> {
+    if !matches!(
+        settings.origin,
+        ClusterSource::Join(_) | ClusterSource::Hosts(_) | ClusterSource::FromDataDir
+    ) {
+        return Err(StartError::NotEmpty(settings.data.clone()));
+    }
     let network = founder_network(lobby);
     let files = FounderFiles::new(&settings.data, &network, &copy.shared, copy.node);
     let start = FounderStart {
@@ -230,12 +237,6 @@ pub(crate) async fn determine_data_dir_owner(
         return check_data_dir_owner(settings, owner, &lobby.dialer).await;
     }
     if let Some(copy) = moved_copy_file::load(dir)? {
-        if !matches!(
-            settings.origin,
-            ClusterSource::Join(_) | ClusterSource::FromDataDir
-        ) {
-            return Err(StartError::NotEmpty(dir.clone()));
-        }
         let outcome = resume_move(settings, copy, &lobby);
         if let Some(owner) = lobby.turn_clients_away_during(outcome).await? {
             return Ok(owner);
@@ -248,7 +249,14 @@ pub(crate) async fn determine_data_dir_owner(
         .as_ref()
         .is_some_and(|it| it.founded_group().is_none());
     let (node, genesis, incarnation) = match &settings.origin {
-        ClusterSource::Listed(config) | ClusterSource::Dev(config)
+        // The record is that of an interrupted start with `--bootstrap`.
+        ClusterSource::Hosts(_) if bootstrap_file::load(dir)?.is_none() => {
+            return Err(StartError::HostEmpty(dir.clone()));
+        }
+        ClusterSource::Listed(config)
+        | ClusterSource::Hosts(config)
+        | ClusterSource::Bootstrap(Some(config))
+        | ClusterSource::Dev(config)
             if config.members().len() > 1 =>
         {
             let incarnation = bootstrap_with_peers(settings, config, lobby).await?;
@@ -256,7 +264,9 @@ pub(crate) async fn determine_data_dir_owner(
         }
         // The server's disk may have been lost. Then no other server could say that the cluster
         // exists already.
-        ClusterSource::Listed(_) => return Err(StartError::SoleMemberEmpty(dir.clone())),
+        ClusterSource::Listed(_) | ClusterSource::Hosts(_) => {
+            return Err(StartError::SoleMemberEmpty(dir.clone()));
+        }
         ClusterSource::Bootstrap(Some(config)) | ClusterSource::Dev(config) => {
             (config.me(), config.shared().clone(), random_incarnation()?)
         }
@@ -338,7 +348,9 @@ async fn check_data_dir_owner(
     match &settings.origin {
         ClusterSource::Bootstrap(_) => Err(StartError::NotEmpty(dir.clone())),
         ClusterSource::Restore(_) => Err(StartError::RestoreNotEmpty(dir.clone())),
-        ClusterSource::Listed(_) => check_data_fits_member_list(settings).map(|()| found),
+        ClusterSource::Listed(_) | ClusterSource::Hosts(_) => {
+            check_data_fits_member_list(settings).map(|()| found)
+        }
         ClusterSource::Dev(config) => Ok(DirectoryOwner {
             cluster: config.cluster(),
             node: config.me(),

@@ -17,7 +17,9 @@ mod system;
 pub mod token_key;
 
 pub use data_dir::open::verify_data_dir;
-pub use first_start::{OtherClusterError, check_data_fits_member_list, rehearse_restore};
+pub use first_start::{
+    OtherClusterError, check_data_fits_member_list, is_lone_founder, rehearse_restore,
+};
 pub use join::{JoinError, read_invitation};
 pub use root_access::{RootAccess, RootError};
 pub use security::cert_folder::{CertFileError, reload_certificates};

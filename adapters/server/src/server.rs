@@ -8,7 +8,7 @@ use crate::http_thread::{HttpListener, HttpThread};
 use crate::notify::{self, Reporter};
 use crate::security::ServerTls;
 use crate::security::cert_folder::{self, CertificateFolder};
-use crate::settings::{ClusterSource, Join, Settings};
+use crate::settings::{ClusterSource, Settings};
 use crate::token_key::live_rotation::KeyRotation;
 use crate::token_key::peer_comparison;
 use crate::{moved_member_discovery, token_key};
@@ -360,7 +360,7 @@ fn build_metrics(sender: &NodeSender, certs: &OperatorCerts) -> (Registry, Metri
     (registry, metrics)
 }
 
-/// Looks for the members at the addresses of `[join]` while this server knows no leader. A server that
+/// Looks for the members at the addresses of `[join]` or `hosts` while this server knows no leader. A server that
 /// has run before also asks there for a cluster that replaces its own.
 fn spawn_member_discovery(
     settings: &Settings,
@@ -371,31 +371,34 @@ fn spawn_member_discovery(
     is_new: bool,
 ) {
     let dialer = tls.dialer();
-    if let ClusterSource::Join(Join { addresses, proof }) = &settings.origin {
-        // The founders of a group have joined at its home, which is another cluster.
-        let home = members_file::load_config(&settings.data).filter(|it| it.directory().is_home());
-        for name in addresses.iter().filter(|_| !is_new) {
-            let at = (dialer.clone(), name.clone());
-            let is_foreign = first_start::poll_for_successor_cluster(
-                at,
-                home.as_ref().map(SharedConfig::cluster),
-                finder.clone(),
-                status.clone(),
-            );
-            let dir = settings.data.clone();
-            let stop =
-                first_start::stop_if_invited_by(name.clone(), proof.clone(), dir, node.clone());
-            drop(spawn(async move {
-                if is_foreign.await {
-                    stop.await;
-                }
-            }));
-        }
-        let at = (dialer, addresses.clone());
-        drop(spawn(moved_member_discovery::discover_members(
-            at, finder, status,
-        )));
+    let proof = match &settings.origin {
+        ClusterSource::Join(join) => &join.proof,
+        ClusterSource::Hosts(_) => &None,
+        _ => return,
+    };
+    let addresses = settings.origin.other_addresses();
+    // The founders of a group have joined at its home, which is another cluster.
+    let home = members_file::load_config(&settings.data).filter(|it| it.directory().is_home());
+    for name in addresses.iter().filter(|_| !is_new) {
+        let at = (dialer.clone(), name.clone());
+        let is_foreign = first_start::poll_for_successor_cluster(
+            at,
+            home.as_ref().map(SharedConfig::cluster),
+            finder.clone(),
+            status.clone(),
+        );
+        let dir = settings.data.clone();
+        let stop = first_start::stop_if_invited_by(name.clone(), proof.clone(), dir, node.clone());
+        drop(spawn(async move {
+            if is_foreign.await {
+                stop.await;
+            }
+        }));
     }
+    let at = (dialer, addresses);
+    drop(spawn(moved_member_discovery::discover_members(
+        at, finder, status,
+    )));
 }
 
 /// The listeners of this server, before it serves anything.
@@ -541,7 +544,7 @@ async fn resolve_listen_address(
     {
         tracing::warn!(
             "{host} resolves to {}, which only this machine can reach: there is no TLS for {purpose}. To serve other machines, use \
-             --listen IP:PORT --advertise {host}",
+             --listen IP:PORT --advertise {host}, or in a file `bind = \"0.0.0.0\"`",
             found.ip()
         );
     }

@@ -1,14 +1,9 @@
-//! The configuration file of a server. For a cluster of three it has at most eight lines.
+//! The configuration file of a server. All servers of a cluster can have the same one.
 //!
 //! ```toml
 //! cluster = "shop"
-//! id = 1
 //! data = "/var/lib/tenure"
-//! token_key = "/etc/tenure/token.key"
-//! [members]
-//! 1 = { peer = "10.0.0.1:7602", client = "10.0.0.1:7601", http = "10.0.0.1:7600" }
-//! 2 = { peer = "10.0.0.2:7602", client = "10.0.0.2:7601", http = "10.0.0.2:7600" }
-//! 3 = { peer = "10.0.0.3:7602", client = "10.0.0.3:7601", http = "10.0.0.3:7600" }
+//! hosts = ["one", "two", "three"]
 //! ```
 //!
 //! The ID of the cluster is a hash of its name, so operators need not copy an ID. A server never
@@ -33,12 +28,15 @@ use tenure_core::config::{Config, Member};
 mod certificate_host_names;
 mod cluster_source;
 mod listen_setting;
+mod own_address;
 mod token_key_location;
 mod toml_hint;
 mod webhook;
 
 pub use certificate_host_names::parse_host_name;
 pub use cluster_source::{ClusterSource, Join, JoinCredential, Restore};
+pub use listen_setting::parse_server_address;
+pub use own_address::{bind_for_loopback_name, is_own_address};
 pub use token_key_location::TokenKeyLocation;
 pub use webhook::Webhook;
 
@@ -53,12 +51,23 @@ const RELOAD_EVERY: Duration = Duration::from_secs(10);
 
 /// Why a configuration cannot be used. The text fits in one line, and names the place.
 #[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub struct SettingsError(String);
+#[error("{message}")]
+pub struct SettingsError {
+    message: String,
+    may_be_temporary: bool,
+}
 
 impl SettingsError {
     fn new(path: &Path, message: impl Display) -> Self {
-        Self(format!("{}: {message}", path.display()))
+        Self {
+            message: format!("{}: {message}", path.display()),
+            may_be_temporary: false,
+        }
+    }
+
+    /// Whether the same file may work later, when the network or the name service is up.
+    pub const fn may_be_temporary(&self) -> bool {
+        self.may_be_temporary
     }
 }
 
@@ -106,6 +115,7 @@ struct SettingsFile {
     require_keys: Option<bool>,
     names: Option<Vec<String>>,
     token_key: Option<PathBuf>,
+    hosts: Option<Vec<String>>,
     members: Option<BTreeMap<String, ListedMember>>,
     #[serde(default, deserialize_with = "listen_setting::deserialize")]
     listen: Option<ListedMember>,
@@ -151,10 +161,15 @@ impl Settings {
     ///
     /// The text is invalid.
     pub fn parse(text: &str, path: &Path) -> Result<Self, SettingsError> {
-        let file: SettingsFile =
+        let mut file: SettingsFile =
             toml::from_str(text).map_err(|error| toml_to_settings_error(&error, text, path))?;
+        let invalid = |message| SettingsError::new(path, message);
+        let members = file.listed_members().map_err(invalid)?;
+        if file.id.is_none() && file.listen.is_none() && !members.is_empty() {
+            file.id = Some(own_address::find_own_id(&members, path)?);
+        }
         let settings = file.to_settings(path.parent().unwrap_or(Path::new(".")));
-        settings.map_err(|message| SettingsError::new(path, message))
+        settings.map_err(invalid)
     }
 
     /// Settings with the default of each further field.
@@ -192,6 +207,12 @@ impl Settings {
     /// The settings already say something else about the cluster. The text explains it.
     pub fn set_bootstrap(&mut self) -> Result<(), &'static str> {
         self.origin = ClusterSource::Bootstrap(match &self.origin {
+            ClusterSource::Hosts(config) => {
+                if config.members().len() > 1 {
+                    self.token_key = TokenKeyLocation::Shared(self.token_key.path().to_owned());
+                }
+                Some(config.clone())
+            }
             ClusterSource::Listed(config) if config.members().len() == 1 => Some(config.clone()),
             ClusterSource::Listed(_) | ClusterSource::Dev(_) => {
                 return Err(
@@ -215,9 +236,12 @@ impl Settings {
     ///
     /// The settings name another cluster. The text says what to do.
     pub fn set_restore(&mut self, restore: Restore) -> Result<(), &'static str> {
-        if self.origin != ClusterSource::FromDataDir {
+        if !matches!(
+            self.origin,
+            ClusterSource::FromDataDir | ClusterSource::Hosts(_)
+        ) {
             return Err(
-                "--restore creates a new cluster of one server, which others join: use `[listen]`, without `cluster`, `id`, `[members]` and `[join]`",
+                "--restore creates a new cluster of one server, which others join: use `hosts`, or use `[listen]`, without `cluster`, `id`, `[members]` and `[join]`",
             );
         }
         self.origin = ClusterSource::Restore(restore);
@@ -322,9 +346,10 @@ impl Settings {
     #[must_use]
     pub fn for_restart(self) -> Self {
         let origin = match self.origin {
-            ClusterSource::Listed(_) | ClusterSource::Dev(_) | ClusterSource::Join(_) => {
-                self.origin
-            }
+            ClusterSource::Listed(_)
+            | ClusterSource::Hosts(_)
+            | ClusterSource::Dev(_)
+            | ClusterSource::Join(_) => self.origin,
             ClusterSource::Bootstrap(_)
             | ClusterSource::Restore(_)
             | ClusterSource::FromDataDir => ClusterSource::FromDataDir,
@@ -370,6 +395,8 @@ impl SettingsFile {
         if let Some(text) = &self.bind {
             let no_ip = |_| format!("`bind = \"{text}\"` is not an IP address");
             settings.bind = Some(trim_pasted_value(text).parse().map_err(no_ip)?);
+        } else if self.hosts.is_some() {
+            settings.bind = bind_for_loopback_name(&settings.member.peer);
         }
         check_advertised_addresses(&settings.member, settings.bind)?;
         settings.set_require_keys(self.require_keys);
@@ -388,8 +415,15 @@ impl SettingsFile {
 
     fn cluster_source(&self, folder: &Path) -> Result<(ClusterSource, Member), String> {
         match (&self.members, &self.listen, &self.join) {
-            (Some(members), None, None) => {
-                let config = self.config_from_member_list(members, folder)?;
+            (None, None, None) if self.hosts.is_some() => {
+                let config = self.config_from_member_list(folder)?;
+                let mut member = local_member(&config);
+                member.node = NodeId::new(0);
+                Ok((ClusterSource::Hosts(Box::new(config)), member))
+            }
+            _ if self.hosts.is_some() => Err("`hosts` can't be used with `[members]`, `[listen]` or `[join]`".into()),
+            (Some(_), None, None) => {
+                let config = self.config_from_member_list(folder)?;
                 let member = local_member(&config);
                 Ok((ClusterSource::Listed(Box::new(config)), member))
             }
@@ -403,16 +437,39 @@ impl SettingsFile {
                 let join = join.as_ref().map(|join| join.to_join(folder)).transpose()?;
                 Ok((join.map_or(ClusterSource::FromDataDir, ClusterSource::Join), member))
             }
-            (None, None, _) => Err("`[listen]` is missing: the addresses of this server; or list all `[members]` of a new cluster".into()),
+            (None, None, _) => Err("`[listen]` is missing: the addresses of this server; or list all servers in `hosts`".into()),
             (Some(_), _, _) => Err("`[members]` creates a cluster, and can't be used with `[listen]` or `[join]`".into()),
         }
     }
 
-    fn config_from_member_list(
-        &self,
-        listed: &BTreeMap<String, ListedMember>,
-        folder: &Path,
-    ) -> Result<Config, String> {
+    /// The servers in `hosts` and `[members]`.
+    fn listed_members(&self) -> Result<Vec<Member>, String> {
+        if self.hosts.as_ref().is_some_and(Vec::is_empty) {
+            return Err("`hosts` is empty: list the host names of all servers".into());
+        }
+        let mut members = Vec::new();
+        for (number, host) in (1..).zip(self.hosts.iter().flatten()) {
+            let listed = parse_server_address(host).and_then(ListedMember::at);
+            let listed = listed.map_err(|reason| format!("`hosts`: {host:?}: {reason}"))?;
+            members.push(listed.to_member(NodeId::new(number), "hosts")?);
+        }
+        for (id, listed) in self.members.iter().flatten() {
+            let Ok(number) = id.parse() else {
+                return Err(format!(
+                    "member `{id}`: its name must be its id, a number from 1"
+                ));
+            };
+            let section = format!("member {id}");
+            members.push(listed.to_member(NodeId::new(number), &section)?);
+        }
+        let mut peers = BTreeSet::new();
+        if let Some(twice) = members.iter().find(|member| !peers.insert(&member.peer)) {
+            return Err(format!("two members have `peer = \"{}\"`", twice.peer));
+        }
+        Ok(members)
+    }
+
+    fn config_from_member_list(&self, folder: &Path) -> Result<Config, String> {
         let missing = |word| format!("`{word}` is missing");
         let cluster = self.cluster.as_deref().ok_or_else(|| missing("cluster"))?;
         let id = self.id.ok_or_else(|| missing("id"))?;
@@ -426,20 +483,7 @@ impl SettingsFile {
             let message = "`cluster` begins or ends with a space, which would make it the name of another cluster: remove the space";
             return Err(message.into());
         }
-        let mut members = Vec::new();
-        for (id, listed) in listed {
-            let Ok(number) = id.parse() else {
-                return Err(format!(
-                    "member `{id}`: its name must be its id, a number from 1"
-                ));
-            };
-            let section = format!("member {id}");
-            members.push(listed.to_member(NodeId::new(number), &section)?);
-        }
-        let mut peers = BTreeSet::new();
-        if let Some(twice) = members.iter().find(|member| !peers.insert(&member.peer)) {
-            return Err(format!("two members have `peer = \"{}\"`", twice.peer));
-        }
+        let members = self.listed_members()?;
         let config = Config::new(cluster_id_from_name(cluster), NodeId::new(id), members);
         config.map_err(|error| error.to_string())
     }
@@ -586,7 +630,10 @@ fn toml_to_settings_error(error: &toml::de::Error, text: &str, path: &Path) -> S
         message += &format!("; {hint}");
     }
     let line = before.matches('\n').count() + 1;
-    SettingsError(format!("{}:{line}: {message}", path.display()))
+    SettingsError {
+        message: format!("{}:{line}: {message}", path.display()),
+        may_be_temporary: false,
+    }
 }
 
 #[cfg(test)]

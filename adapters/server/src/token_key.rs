@@ -215,7 +215,7 @@ pub(crate) fn store_key(path: &Path, secrets: &Secrets) -> Result<(), TokenKeyEr
 }
 
 /// The content of a file with these secrets.
-pub(crate) fn to_file_text(secrets: &Secrets) -> String {
+pub fn to_file_text(secrets: &Secrets) -> String {
     let second = match secrets.second_key_role() {
         None => "",
         Some(SecondKeyRole::New) => " new",

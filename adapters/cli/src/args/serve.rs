@@ -38,7 +38,7 @@ pub(crate) struct ServeArgs {
     /// Undo --require-keys of an earlier start.
     #[arg(long, requires = "listen", conflicts_with_all = ["config", "dev", "require_keys"], hide_short_help = true)]
     pub(crate) no_require_keys: bool,
-    /// Create a new cluster with this server as its first member.
+    /// Create a new cluster with this server as its first member, or with all `hosts` of its file.
     #[arg(long, conflicts_with_all = ["dev", "join"])]
     pub(crate) bootstrap: bool,
     /// Create a new cluster from a backup of `tenure snapshot save`, with this server as its first member. Stop the old cluster first.

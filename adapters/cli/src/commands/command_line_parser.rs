@@ -31,7 +31,7 @@ const GROUPS: [(&str, &str); 8] = [
     ("Users", "login logout whoami user"),
     (
         "Run a cluster",
-        "serve doctor member config zone group snapshot token-key bench",
+        "serve setup doctor member config zone group snapshot token-key bench",
     ),
     ("Shell", "completion man"),
 ];

@@ -28,6 +28,7 @@ use tenure_server::{
 };
 
 pub(crate) mod dev_cluster;
+pub(crate) mod setup;
 
 pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
     server_log::init(serve.log_format, if serve.dev { "warn" } else { "info" })?;
@@ -115,7 +116,12 @@ fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit>
         return Ok((settings, founded));
     }
     if let Some(path) = &serve.config {
-        let mut settings = Settings::load(path).map_err(Exit::config)?;
+        // systemd does not retry a wrong configuration.
+        let mut settings =
+            Settings::load(path).map_err(|error| match error.may_be_temporary() {
+                true => Exit::system(error),
+                false => Exit::config(error),
+            })?;
         if serve.bootstrap {
             let founds = settings.set_bootstrap();
             founds.map_err(Exit::with_subject(Code::Config, path.display()))?;
@@ -213,9 +219,12 @@ fn read_invitation(argument: &str) -> Result<JoinCredential, Exit> {
     if let Some(file) = argument.strip_prefix('@') {
         return Ok(JoinCredential::TokenFile(file.into()));
     }
+    parse_invitation(argument).map(JoinCredential::Invitation)
+}
+
+fn parse_invitation(argument: &str) -> Result<Invitation, Exit> {
     let message = "--invite: not an invitation: `tenure member invite` prints one, tnr_…_…";
-    let invitation = Invitation::parse(argument).map(JoinCredential::Invitation);
-    invitation.ok_or_else(|| Exit::usage(message))
+    Invitation::parse(argument).ok_or_else(|| Exit::usage(message))
 }
 
 /// The next step for an operator who has founded a cluster.
@@ -366,6 +375,8 @@ fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
         | StartError::OldKey { .. }
         | StartError::WrongData(_)
         | StartError::NotListed(_)
+        | StartError::OtherHost(..)
+        | StartError::HostEmpty(_)
         | StartError::Config { .. }
         | StartError::NotEmpty { .. }
         | StartError::RestoreNotEmpty(_)

@@ -7,7 +7,8 @@ use super::FOUNDER;
 use super::cluster_mismatch::ANSWER_TIMEOUT;
 use crate::data_dir::members_file;
 use crate::join;
-use crate::settings::JoinCredential;
+use crate::server::StartError;
+use crate::settings::{JoinCredential, Settings};
 use std::path::{Path, PathBuf};
 use tenure_host::{HostError, NodeSender};
 
@@ -16,6 +17,20 @@ fn is_founded_alone(dir: &Path) -> bool {
     members_file::load_config(dir).is_some_and(|it| {
         it.highest_node_id() == FOUNDER && it.invites().is_empty() && it.directory().is_home()
     })
+}
+
+/// Whether the data is that of a server at the address of `settings`, whose cluster never had another member.
+///
+/// # Errors
+///
+/// The data is missing or unreadable.
+pub fn is_lone_founder(settings: &Settings) -> Result<bool, StartError> {
+    let known = super::listed_member::last_known_config(&settings.data)?;
+    let is_here = known
+        .members()
+        .iter()
+        .all(|it| it.peer == settings.member.peer);
+    Ok(is_here && known.highest_node_id() == FOUNDER && known.directory().is_empty())
 }
 
 pub(super) fn warn_if_founded_alone(dir: &Path) {

@@ -61,6 +61,18 @@ pub enum StartError {
          and `[members]` with `[listen]`"
     )]
     NotListed(DiskError),
+    /// The data directory is that of the server at this address, which `hosts` does not give to this machine.
+    #[error(
+        "{0} has the data of the server at {1}: check `data` and `hosts` in the file. If this server has moved, \
+         replace `cluster` and `hosts` with `listen`"
+    )]
+    OtherHost(PathBuf, String),
+    /// A server in `hosts` has no data.
+    #[error(
+        "{0} is empty. If the cluster has never run, start each server once with --bootstrap. Otherwise mount the \
+         disk, or start with the --join and --invite that `tenure member replace` or `tenure member invite` prints"
+    )]
+    HostEmpty(PathBuf),
     /// The data directory belongs to another cluster than the operator means.
     #[error(transparent)]
     OtherCluster(#[from] OtherClusterError),

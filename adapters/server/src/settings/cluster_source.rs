@@ -14,7 +14,9 @@ pub enum ClusterSource {
     /// It founds a new cluster with the other members of this list. A list of one member does not
     /// found a cluster.
     Listed(Box<Config>),
-    /// It founds a new cluster alone. The cluster is the one in its file, or gets a random ID.
+    /// It is one of these servers, and founds nothing. Their numbers are only positions in the list.
+    Hosts(Box<Config>),
+    /// It founds the cluster of its file, or alone one with a random ID.
     Bootstrap(Option<Box<Config>>),
     /// It founds a new cluster alone, with a random ID and the state of a backup.
     Restore(Restore),
@@ -33,7 +35,20 @@ impl ClusterSource {
         match self {
             Self::Listed(config) | Self::Dev(config) => Some(config),
             Self::Bootstrap(config) => config.as_deref(),
-            Self::Restore(_) | Self::Join(_) | Self::FromDataDir => None,
+            Self::Hosts(_) | Self::Restore(_) | Self::Join(_) | Self::FromDataDir => None,
+        }
+    }
+
+    /// The HTTP addresses of other members, according to the file.
+    pub fn other_addresses(&self) -> Vec<String> {
+        match self {
+            Self::Join(join) => join.addresses.clone(),
+            Self::Listed(config) | Self::Hosts(config) | Self::Dev(config) => {
+                let members = config.members().iter();
+                let others = members.filter(|member| member.node != config.me());
+                others.map(|member| member.http.clone()).collect()
+            }
+            Self::Bootstrap(_) | Self::Restore(_) | Self::FromDataDir => Vec::new(),
         }
     }
 }

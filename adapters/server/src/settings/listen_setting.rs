@@ -1,10 +1,24 @@
 //! The two forms of `listen`: a table of three addresses, or one address as for `--listen`.
 
-use super::ListedMember;
+use super::{DEV_PORT, ListedMember};
 use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserialize as _, Deserializer, Error, MapAccess, Visitor};
 use std::fmt::{self, Formatter};
-use tenure_core::base::value_parsers::Address;
+use tenure_core::base::value_parsers::{Address, AddressError, trim_pasted_value};
+
+/// Reads the HTTP address of a server, whose port may be left out.
+///
+/// # Errors
+///
+/// The text says what is wrong.
+pub fn parse_server_address(text: &str) -> Result<Address, String> {
+    let text = trim_pasted_value(text).to_ascii_lowercase();
+    let address = match Address::parse(&text) {
+        Err(AddressError::NoPort) => Address::parse(&format!("{text}:{DEV_PORT}")),
+        address => address,
+    };
+    address.map_err(|error| format!("{error}; write HOST or HOST:PORT"))
+}
 
 impl ListedMember {
     /// The server with this HTTP address. The port for native clients is one higher, and that for

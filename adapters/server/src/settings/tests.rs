@@ -294,3 +294,43 @@ fn listen_takes_one_address_as_the_flag_does() {
         assert!(error(&file(listen)).contains(advice), "{listen}");
     }
 }
+
+fn with_hosts(hosts: &str) -> String {
+    format!("cluster = 'shop'\ndata = 'data'\nhosts = [{hosts}]\n")
+}
+
+/// No machine has an address in 203.0.113.0/24 (RFC 5737).
+#[test]
+fn a_server_finds_itself_in_its_list() {
+    let parse = |text: &str| Settings::parse(text, Path::new("t.toml"));
+    let mut host = parse(&with_hosts("'203.0.113.1', ' LocalHost '")).expect("it is listed");
+    assert_eq!((&*host.member.peer, host.bind), ("localhost:7602", None));
+    assert_eq!(host.set_bootstrap(), Ok(()));
+    assert_eq!(listed(&host).me(), NodeId::new(2));
+    assert!(matches!(host.token_key, TokenKeyLocation::Shared(_)));
+
+    let members = THREE
+        .replace("id = 2", "")
+        .replacen("127.0.0", "203.0.113", 6);
+    assert_eq!(
+        parse(&members).expect("it is listed").member.node,
+        NodeId::new(3)
+    );
+
+    let absent = parse(&with_hosts("'203.0.113.1'")).expect_err("it is not listed");
+    assert!(absent.may_be_temporary(), "{absent}");
+}
+
+#[test]
+fn a_wrong_list_of_hosts_is_named() {
+    for (hosts, cause) in [
+        ("", "`hosts` is empty"),
+        ("'a, b'", "write HOST or HOST:PORT"),
+        ("'https://a'", "it is a URL"),
+        ("'a', 'A:7600'", "two members have"),
+        ("'127.0.0.1', '127.0.0.1:7610'", "several listed servers"),
+    ] {
+        assert!(error(&with_hosts(hosts)).contains(cause), "{hosts}");
+    }
+    assert!(error(&(with_hosts("'a'") + "listen = 'a:1'")).contains("can't be used with"));
+}

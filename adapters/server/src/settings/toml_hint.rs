@@ -18,7 +18,7 @@ pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option
     }
     let header = before.lines().rev().find(|line| line.starts_with('['));
     let word = line.split('=').next().unwrap_or_default().trim();
-    let is_above = ["cluster", "id", "data", "token_key", "names"].contains(&word);
+    let is_above = ["cluster", "id", "data", "token_key", "names", "hosts"].contains(&word);
     header.filter(|_| is_above).map(|header| {
         let header = header.trim();
         format!("`{word}` is under `{header}`: move it above that line")

@@ -12,6 +12,7 @@ use tenure_rt::net::resolve_all;
 use tenure_rt::open_file_limit;
 use tenure_server::console::shell_quote;
 use tenure_server::notify::check_webhook;
+use tenure_server::settings::{bind_for_loopback_name, is_own_address};
 use tenure_server::{
     ClusterSource, JoinCredential, Server, Settings, StartError, TokenKeyLocation, token_key,
 };
@@ -30,7 +31,7 @@ pub(super) async fn run_checks(file: &Path) -> Vec<Check> {
         Some(error) => invalid_file_error(file, error),
         None => Check::good("file", format!("{} is valid", file.display())),
     }];
-    checks.push(check_token_key(&settings.token_key, &settings.data));
+    checks.push(check_token_key(&settings));
     init_server_credentials(file, &settings);
     checks.extend(check_token_key_mismatch(&settings).await);
     checks.extend(data_dir::run_checks(&settings.data));
@@ -60,7 +61,7 @@ fn invalid_file_error(file: &Path, cause: String) -> Check {
 /// Why a server would refuse its list of members, its addresses, or the files of its certificates or webhook.
 async fn find_start_error(settings: &Settings) -> Option<String> {
     // `data_dir::run_checks` reports data that is unreadable or in use.
-    if let Err(error @ StartError::NotListed(_)) =
+    if let Err(error @ (StartError::NotListed(_) | StartError::OtherHost(..))) =
         tenure_server::check_data_fits_member_list(settings)
     {
         return Some(error.to_string());
@@ -88,10 +89,11 @@ fn init_server_credentials(file: &Path, settings: &Settings) {
     }
 }
 
-fn check_token_key(at: &TokenKeyLocation, data: &Path) -> Check {
-    let group = "token key";
-    let path = match at {
-        TokenKeyLocation::Own(path) if !path.exists() && is_first_start(data) => {
+fn check_token_key(settings: &Settings) -> Check {
+    let (group, data) = ("token key", &settings.data);
+    let is_shared = matches!(&settings.origin, ClusterSource::Hosts(it) if it.members().len() > 1);
+    let path = match &settings.token_key {
+        TokenKeyLocation::Own(path) if !is_shared && !path.exists() && is_first_start(data) => {
             let summary = format!("{} is created at the first start", path.display());
             return Check::good(group, summary);
         }
@@ -142,7 +144,7 @@ async fn check_token_key_mismatch(settings: &Settings) -> Option<Check> {
         TokenKeyLocation::Shared(_) | TokenKeyLocation::Own(_) => return None,
     };
     let own = token_key::key_id(&own);
-    for name in other_member_addresses(settings) {
+    for name in settings.origin.other_addresses() {
         for address in resolve_all(&name).await.unwrap_or_default() {
             let theirs =
                 token_key::fetch_server_key_id(credentials::dialer(), address, &name).await;
@@ -161,19 +163,20 @@ async fn check_token_key_mismatch(settings: &Settings) -> Option<Check> {
     None
 }
 
-/// The HTTP addresses of other members, according to the file.
-fn other_member_addresses(settings: &Settings) -> Vec<String> {
-    match &settings.origin {
-        ClusterSource::Join(join) => join.addresses.clone(),
-        ClusterSource::Listed(config) | ClusterSource::Dev(config) => {
-            let members = config.members().iter();
-            let others = members.filter(|member| member.node != config.me());
-            others.map(|member| member.http.clone()).collect()
-        }
-        ClusterSource::Bootstrap(_) | ClusterSource::Restore(_) | ClusterSource::FromDataDir => {
-            Vec::new()
-        }
-    }
+/// The result if the server would listen on loopback, although other members are on other machines.
+fn check_loopback_name(settings: &Settings) -> Option<Check> {
+    let own = &settings.member.peer;
+    let any = bind_for_loopback_name(own).filter(|_| settings.bind.is_none())?;
+    let others = settings.origin.other_addresses();
+    let remote = others.iter().find(|it| !is_own_address(it))?;
+    let check = Check::error(
+        "addresses",
+        format!("the server at {remote} can't reach this one"),
+    )
+    .with_cause(format!(
+        "{own} resolves to a loopback address on this machine"
+    ));
+    Some(check.with_fix(format!("add `bind = \"{any}\"` at the top of the file")))
 }
 
 /// Checks whether the server can listen at its addresses.
@@ -194,7 +197,8 @@ fn check_listen_addresses(settings: &Settings) -> Vec<Check> {
                 .with_fix(listen_error_advice(&error)),
         )
     });
-    Check::good("addresses", "all three are free").or_problems(taken)
+    Check::good("addresses", "all three are free")
+        .or_problems(taken.chain(check_loopback_name(settings)))
 }
 
 fn listen_error_advice(error: &io::Error) -> &'static str {
