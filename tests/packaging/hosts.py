@@ -30,6 +30,8 @@ class Host:
         for name, text in FILES.items():
             (self.root / name).write_text(text)
         installed = run("dpkg-query", "--status", *PACKAGES)
+        # apt refuses to work while their own dependencies are missing.
+        installed = re.sub(r"^(Pre-)?Depends: .*\n", "", installed, flags=re.MULTILINE)
         (self.root / "var/lib/dpkg/status").write_text(installed)
         layers = f"lowerdir=/usr,upperdir={folder()},workdir={folder()}"
         run("mount", "-t", "overlay", "-o", layers, "none", self.root / "usr")
