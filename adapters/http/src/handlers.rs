@@ -1,6 +1,7 @@
 //! The operations of the API, by topic. `routes.rs` has the table of all of them.
 
 pub(crate) mod acquire;
+pub(crate) mod api_keys;
 pub(crate) mod backup;
 pub(crate) mod bookings;
 pub(crate) mod cluster;
@@ -16,6 +17,7 @@ pub(crate) mod receipt_keys;
 pub(crate) mod server_status;
 pub(crate) mod sessions;
 pub(crate) mod tickets;
+pub(crate) mod token_key;
 pub(crate) mod users;
 pub(crate) mod work_queues;
 pub(crate) mod zone_settings;
