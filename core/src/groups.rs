@@ -58,7 +58,7 @@ mod zone_removal;
 pub use founder::{FounderDisk, FounderOutcome, FounderStart, wait_for_zones};
 pub use key_usage::{CollectedKeyUsage, collect_key_usage};
 pub use lag::GroupLag;
-pub use level_check::check_groups_can_copy;
+pub use level_check::{check_groups_can_copy, check_groups_have_level_6};
 pub use mover::{cancel_move, check_founders};
 pub use own_node::try_change;
 pub use responder::answer;

@@ -3,7 +3,7 @@
 
 use crate::args::{
     AcquireCommandArgs, ConfigCommand, ExplainArgs, LockArgs, LsArgs, MemberCommand, ReleaseArgs,
-    ServeArgs, ServiceOutputArgs, ShowArgs, WorkArgs, ZoneArgs,
+    ServeArgs, ServiceArgs, ServiceOutputArgs, ShowArgs, WorkArgs, ZoneArgs,
 };
 use crate::commands::admin::{
     config, doctor, force_unlock, group, kill, member, snapshot, token_key, top, user, zone,
@@ -168,6 +168,12 @@ Examples:
   tenure zone rm prod                           # remove a zone that is draining and empty
   tenure zone prod rate=500                     # allow 500 new locks and sessions a second at each server")]
     Zone(ZoneArgs),
+    /// Make zones, settings, users, limits and labels match a file.
+    Apply(admin::apply::ApplyArgs),
+    /// Print the cluster's configuration as a file for `apply`.
+    Export(ServiceArgs),
+    /// Create an API key offline, and print its entry for `apply`.
+    ApiKey(admin::apply::api_key::ApiKeyArgs),
     /// Move zones to their own servers.
     #[command(subcommand)]
     Group(group::GroupCommand),
@@ -240,6 +246,9 @@ pub(crate) fn run(command: CliCommand) -> Result<ExitCode, Exit> {
         CliCommand::Logout => login::logout()?,
         CliCommand::Whoami(view) => block_on_command(user::whoami(&view))?,
         CliCommand::User(words) => block_on_command(user::run(&words))?,
+        CliCommand::Apply(words) => return block_on_command(admin::apply::run(&words)),
+        CliCommand::Export(service) => block_on_command(admin::apply::export::run(&service))?,
+        CliCommand::ApiKey(words) => admin::apply::api_key::run(&words)?,
         CliCommand::Snapshot(words) => block_on_command(snapshot::run(&words))?,
         CliCommand::Group(words) => block_on_command(group::run(&words))?,
         CliCommand::Zone(words) => block_on_command(zone::run_zone_command(&words))?,

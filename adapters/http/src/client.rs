@@ -21,6 +21,7 @@ use tenure_rt::net::{Dialer, Ingress, Stream};
 use tenure_rt::spawn;
 
 pub mod groups;
+pub mod persistent;
 
 /// The type of a backup, and of the messages between groups.
 pub(crate) const BINARY: &str = "application/octet-stream";
@@ -65,6 +66,15 @@ impl HttpRequest<'_> {
             api_key: None,
             sent_after: None,
         }
+    }
+
+    /// `prefix` is the path below which a proxy serves the API.
+    fn build_below_prefix(&self, host: &str, prefix: &str) -> io::Result<Request<Full<Bytes>>> {
+        let path = &match prefix {
+            "" => self.path.to_owned(),
+            prefix => prefix.to_owned() + &move_names_to_query(self.path),
+        };
+        HttpRequest { path, ..*self }.build_form_request(host)
     }
 
     fn build_form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
@@ -238,11 +248,7 @@ struct Connection<'a> {
 
 impl Connection<'_> {
     async fn send(self, request: &HttpRequest<'_>) -> io::Result<Download> {
-        let path = &match self.prefix {
-            "" => request.path.to_owned(),
-            prefix => prefix.to_owned() + &move_names_to_query(request.path),
-        };
-        let request = HttpRequest { path, ..*request }.build_form_request(self.host)?;
+        let request = request.build_below_prefix(self.host, self.prefix)?;
         Download::start_on_stream(self.stream, request).await
     }
 
@@ -284,6 +290,19 @@ pub async fn fetch_text(
     Ok((answer.status(), String::from_utf8_lossy(&body).into_owned()))
 }
 
+type Sender = http1::SendRequest<Full<Bytes>>;
+
+async fn handshake(stream: Stream) -> io::Result<Sender> {
+    let mut builder = http1::Builder::new();
+    let handshake = builder
+        .title_case_headers(true)
+        .handshake(TokioIo::new(stream));
+    let (sender, connection) = handshake.await.map_err(to_io_error)?;
+    // The task ends with the sender and its last answer. The answers report its errors.
+    drop(spawn(async move { drop(connection.await) }));
+    Ok(sender)
+}
+
 /// An answer whose body is read piece by piece, since it may be a long file.
 pub struct Download(Response<Incoming>);
 
@@ -302,19 +321,13 @@ impl Download {
     }
 
     async fn start_on_stream(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
-        let mut builder = http1::Builder::new();
-        let handshake = builder
-            .title_case_headers(true)
-            .handshake(TokioIo::new(stream));
-        let (mut sender, connection) = handshake.await.map_err(to_io_error)?;
-        let answer = sender.send_request(request);
-        // The task ends when the answer is read or dropped. The answer reports its errors.
-        drop(spawn(async move { drop(connection.await) }));
-        answer
-            .await
-            .inspect(report_key_expiry)
-            .map(Self)
-            .map_err(to_io_error)
+        Self::start_with(&mut handshake(stream).await?, request).await
+    }
+
+    async fn start_with(sender: &mut Sender, request: Request<Full<Bytes>>) -> io::Result<Self> {
+        let answer = sender.send_request(request).await.map_err(to_io_error)?;
+        report_key_expiry(&answer);
+        Ok(Self(answer))
     }
 
     /// The status of the answer.

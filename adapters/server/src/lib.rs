@@ -28,5 +28,5 @@ pub use settings::{
 };
 pub use tenure_disk::{CounterReader, Counters, create_private_folder};
 pub use tenure_host::{HostError, Status};
-pub use tenure_http::{bodies, client, typed_time};
+pub use tenure_http::{bodies, client, generate_api_key, typed_time};
 pub use tenure_tcp::BootstrapError;

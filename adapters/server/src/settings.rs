@@ -35,7 +35,7 @@ mod certificate_host_names;
 mod cluster_source;
 mod listen_setting;
 mod token_key_location;
-mod toml_hint;
+pub mod toml_hint;
 mod webhook;
 
 pub use certificate_host_names::parse_host_name;

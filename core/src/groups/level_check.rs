@@ -29,6 +29,15 @@ pub async fn check_groups_can_copy(
     if next.ok().is_none_or(|it| it.is_copyable_below_level_6()) {
         return Ok(());
     }
+    check_groups_have_level_6(network, shared).await
+}
+
+/// At home: asks each other group that runs for its level.
+pub async fn check_groups_have_level_6(
+    network: &impl Network,
+    shared: &SharedConfig,
+) -> Result<(), GroupError> {
+    let directory = shared.directory();
     for (id, group) in directory.groups() {
         if !directory.is_running(*id) {
             continue;

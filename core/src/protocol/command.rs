@@ -32,8 +32,8 @@ use value_validation::{
 pub use claim::Acquire;
 pub(crate) use claim::claim_options;
 pub use retry_identity::RetryIdentity;
-pub use value_validation::check_owner_name;
-pub(crate) use value_validation::{check_limit_definition, check_limit_name, check_rate_period};
+pub use value_validation::{check_limit_definition, check_owner_name};
+pub(crate) use value_validation::{check_limit_name, check_rate_period};
 
 mod claim;
 mod retry_identity;

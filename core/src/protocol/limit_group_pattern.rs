@@ -105,7 +105,7 @@ impl Group {
     }
 
     /// The group of the claims to which both groups apply. `None` if there is no such claim.
-    pub(crate) fn intersect(&self, other: &Self) -> Option<Self> {
+    pub fn intersect(&self, other: &Self) -> Option<Self> {
         let mut all = BTreeMap::new();
         for pair in self.raw_pairs().chain(other.raw_pairs()) {
             let known = all.entry(pair.name).or_insert(pair);

@@ -1,5 +1,6 @@
 //! The commands with which operators inspect and change a cluster.
 
+pub(crate) mod apply;
 mod cause_args;
 pub(crate) mod config;
 mod config_change;

@@ -16,7 +16,7 @@ const COMMON_LOCK_ARGS: &str =
     "names command wait try_once ttl shared holder at_least labels limits";
 
 /// The sections of `tenure --help`, and their commands.
-const GROUPS: [(&str, &str); 8] = [
+const GROUPS: [(&str, &str); 9] = [
     (
         "Take locks",
         "lock acquire release renew cancel resize label taint write",
@@ -33,6 +33,7 @@ const GROUPS: [(&str, &str); 8] = [
         "Run a cluster",
         "serve doctor member config zone group snapshot token-key bench",
     ),
+    ("Configure from a file", "apply export api-key"),
     ("Shell", "completion man"),
 ];
 

@@ -26,7 +26,7 @@ use tenure_server::console::progress::Progress;
 const STRAGGLER_WAIT: Duration = Duration::from_millis(200);
 
 /// The pause before a request is repeated at a proxy.
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// How long to wait for an answer that needs no majority.
 const STALE_READ_TIMEOUT: Duration = Duration::from_secs(4);
@@ -447,7 +447,7 @@ fn in_doubt_error(http: &str, reason: impl fmt::Display) -> Exit {
     Exit::new(Code::NoService, format!("{advice}. {http}: {reason}"))
 }
 
-fn problem_to_exit(status: u16, problem: &Value) -> Exit {
+pub(crate) fn problem_to_exit(status: u16, problem: &Value) -> Exit {
     let [field, detail, code] =
         ["field", "detail", "code"].map(|name| str_or_empty(&problem[name]));
     let field = &terminal_safe_text(field);

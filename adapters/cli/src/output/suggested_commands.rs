@@ -16,7 +16,15 @@ const PROGRAM: &str = "tenure ";
 /// The flags that select the cluster, the user and the zone.
 const INHERITED: [&str; 3] = ["--endpoints", "--root", "--zone"];
 /// The commands on which `--zone` has no effect.
-pub(crate) const CLUSTER_WIDE: [&str; 5] = ["config", "member", "snapshot", "token-key", "zone"];
+pub(crate) const CLUSTER_WIDE: [&str; 7] = [
+    "apply",
+    "config",
+    "export",
+    "member",
+    "snapshot",
+    "token-key",
+    "zone",
+];
 /// The texts that end a command, outside of quotes.
 const ENDS: [&str; 8] = ["`", "\n", "; ", ", ", ". ", ": ", " (", " -- "];
 

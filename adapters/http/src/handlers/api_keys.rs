@@ -5,8 +5,11 @@ use crate::hex::{from_hex, to_hex};
 use crate::request::credentials::KEY_PREFIX;
 use crate::request::params::{ChangeParams, requests};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::{ApiKeyRecord, Change, KeyHash, SharedConfig};
+use tenure_core::groups::check_groups_have_level_6;
+use tenure_core::wire::codes;
 use tenure_rt::tls::TLS_KEY_MARK;
 
 requests! {
@@ -66,6 +69,20 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Handl
         })
     };
     context.change_and_respond(fields.by, change).await
+}
+
+/// The error is retryable, since a cluster that has just started reaches its level a moment later.
+pub(crate) async fn require_level_6(
+    context: &Context,
+    shared: &SharedConfig,
+) -> Result<(), Problem> {
+    let state = context.state();
+    if state.config.stored_level() < Level::VERSION_0_5 {
+        let detail = "this needs level 6: upgrade all servers, and remove their setting max_level";
+        return Err(Problem::new(codes::NOT_READY, detail));
+    }
+    let checked = Box::pin(check_groups_have_level_6(&state.groups, shared)).await;
+    checked.map_err(|error| Problem::new(codes::NOT_READY, error.to_string()))
 }
 
 /// The hash of an API key, or its first bytes.

@@ -1,10 +1,10 @@
 //! Users, their API keys and their rights.
 
 use crate::context::{Context, reply_to_problem};
-use crate::handlers::api_keys::{KEY_MS, generate_api_key};
+use crate::handlers::api_keys::{KEY_MS, generate_api_key, require_level_6};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::hex::to_hex;
-use crate::request::params::{ChangeParams, Inspect, requests};
+use crate::request::params::{ChangeParams, requests};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::state::token_derived_keys::Keyring;
@@ -29,6 +29,7 @@ use tenure_rt::clock::{millis, time_of_day};
 use tenure_rt::tls::PinnedCertificate;
 
 requests! {
+    UsersParams { stale, for_import }
     NewUser { user, right, zone, max_locks, rate, key_ttl, certificate, by }
     NewKeyParams { key_ttl, only, certificate, by }
     RightParams { right, zone, max_locks, rate, by }
@@ -53,6 +54,8 @@ documents! {
         users: Vec<UserBody<'a>> = user_bodies(shared, keys),
         /// Some server has not reported, so an API key may have been used later than `idle_ms` says.
         usage_incomplete?: bool = !keys.is_usage_complete,
+        /// With `for_import`: the ID of the authority that API keys must name. Absent during a rotation of the token key.
+        authority?: Option<String> = None,
         /// The first 16 digits of the `id` of each API key that was removed. These cannot be added again.
         withdrawn_keys?: Vec<String> = shared.rights().withdrawn_keys().iter().map(|it| to_hex(it)).collect(),
         /// The bounds of the configuration. Servers before version 0.5 omit them.
@@ -183,12 +186,16 @@ fn user_bodies<'a>(shared: &'a SharedConfig, facts: &KeyFacts) -> Vec<UserBody<'
     users.into_values().collect()
 }
 
-pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResult {
+pub(crate) async fn list(context: Context, fields: Box<UsersParams>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let (shared, slot, now) = context.read_config(is_stale).await?;
     let state = context.state();
+    let is_for_import = fields.for_import.unwrap_or_default();
+    if is_for_import {
+        require_level_6(&context, &shared).await?;
+    }
     let mut is_usage_complete = shared.rights().keys().is_empty();
-    if !is_usage_complete && !is_stale {
+    if !is_usage_complete && !is_stale && !is_for_import {
         let collected = Box::pin(collect_key_usage(state, &shared)).await;
         state.config.merge_key_usage(collected.usage);
         is_usage_complete = collected.is_complete;
@@ -201,7 +208,10 @@ pub(crate) async fn list(context: Context, fields: Box<Inspect>) -> HandlerResul
         usage: state.config.key_usage(),
         is_usage_complete,
     };
-    let body = UsersBody::of(&shared, &facts);
+    let mut body = UsersBody::of(&shared, &facts);
+    if is_for_import {
+        body.authority = facts.keyring.sole_authority().map(str::to_owned);
+    }
     Ok(add_header_if_stale(
         response_with_version_etag(shared.version(), slot, &body),
         is_stale,

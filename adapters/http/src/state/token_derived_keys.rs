@@ -76,7 +76,12 @@ impl Keyring {
     /// Whether an API key belongs to a token key that this server has dropped, or never had. During a
     /// rotation this counts no key.
     pub(crate) fn has_revoked(&self, key: KeyHash) -> bool {
-        self.second_key_role.is_none() && !key.names(&self.signer)
+        self.sole_authority().is_some_and(|it| !key.names(it))
+    }
+
+    /// `None` during a rotation.
+    pub(crate) fn sole_authority(&self) -> Option<&str> {
+        self.second_key_role.is_none().then_some(&self.signer)
     }
 
     pub(crate) fn receipt_signer(&self) -> Option<&ReceiptSigner> {

@@ -1,16 +1,26 @@
 //! Suggests corrections for a configuration file that is not valid TOML.
 
-/// The likely correction, if there is one. `at` is the position of the error.
-pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option<String> {
+fn line_at(text: &str, at: usize) -> &str {
     let before = text.get(..at).unwrap_or_default();
     let begins = before.rfind('\n').map_or(0, |end| end + 1);
     let line = text.get(begins..).unwrap_or_default();
-    let line = line.lines().next().unwrap_or_default();
+    line.lines().next().unwrap_or_default()
+}
+
+/// The correction for a character that only looks right, in the line of the error `at`.
+pub fn suggest_character(text: &str, at: usize) -> Option<&'static str> {
+    let line = line_at(text, at);
     if line.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{2018}', '\u{2019}']) {
-        return Some("the quotes are curly: use straight ones, \"…\"".to_owned());
+        return Some("the quotes are curly: use straight ones, \"…\"");
     }
-    if line.contains(is_unsupported_space) {
-        let hint = "the line has a special space character, such as U+00A0: use a plain space";
+    let hint = "the line has a special space character, such as U+00A0: use a plain space";
+    line.contains(is_unsupported_space).then_some(hint)
+}
+
+/// The likely correction, if there is one. `at` is the position of the error.
+pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option<String> {
+    let (before, line) = (text.get(..at).unwrap_or_default(), line_at(text, at));
+    if let Some(hint) = suggest_character(text, at) {
         return Some(hint.to_owned());
     }
     if message.starts_with("invalid type: string") && message.contains("expected u64") {

@@ -66,7 +66,7 @@ impl Rule {
     }
 
     /// Whether the rule gives its right to this user.
-    pub(super) fn applies_to(&self, user: &str) -> bool {
+    pub fn applies_to(&self, user: &str) -> bool {
         match user.split_once('+') {
             Some((service, _)) => {
                 let has_limits = self.right.quota != UserQuota::NONE;

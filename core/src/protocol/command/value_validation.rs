@@ -112,7 +112,8 @@ pub(crate) fn check_limit_name(name: &str) -> Result<(), &'static str> {
     name.splitn(2, '/').try_for_each(check_limit_or_queue_name)
 }
 
-pub(crate) fn check_limit_definition(
+/// Returns what is wrong with a limit or an override.
+pub fn check_limit_definition(
     name: &str,
     group: &Group,
     max: Option<u32>,

@@ -267,6 +267,7 @@ fields! {
         "A permission: `read`, `lock` or `force` with the locks, where `*` at the end stands for the rest of a name, and `{_queue=\"deploys\", *}` for all locks with these pairs; `backup`, for saving backups; or `admin`, for everything.";
     max_locks: Option<NonZeroU32> = Parsed(parsers::parse_number_or_none, "expected a number from 1, or none"), NumberOrNone, "100",
         "The most locks that the user can hold and wait for, in each zone. Only for the permission `lock`.";
+    for_import: bool = FLAG, Flag, "false", "Answer `not-ready` until all groups have level 6, and report the `authority`.";
     only: bool = FLAG, Flag, "true", "Invalidate the user's other API keys.";
     certificate: bool = FLAG, Flag, "false", "Return a client certificate that counts as an API key. Only with TLS.";
     locks: Option<u64> = BOUND, NumberOrNone, "100000", "The maximum number of grants and waiting claims in the zone.";

@@ -1,0 +1,147 @@
+//! Turns steps into requests, and sends them.
+
+use super::cluster::Cluster;
+use super::connection::Connection;
+use super::plan::Step;
+use super::state::{Fields, Item, NONE, key_expiry};
+use crate::args::ServiceArgs;
+use crate::args::holder_name::operator_name;
+use crate::commands::admin::history_deletion::confirm_deletion;
+use crate::connect::http::{HttpRequest, percent_encode};
+use crate::output::exit::Exit;
+use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
+use crate::output::text::join_with;
+use jiff::Timestamp;
+
+/// Requests to one route, one for each form.
+struct Requests {
+    method: &'static str,
+    path: String,
+    forms: Vec<Fields>,
+}
+
+/// Asks a person before a setting deletes history, as `config set` does.
+pub(super) async fn confirm(steps: &[Step<'_>], service: &ServiceArgs) -> Result<(), Exit> {
+    let Some(step) = steps.iter().find(|it| *it.item == Item::Settings) else {
+        return Ok(());
+    };
+    confirm_deletion(&borrow_pairs(&changed_fields(step)), service).await
+}
+
+/// Each change of the configuration must directly follow the one before, so no plan overwrites what
+/// it has not seen.
+pub(super) async fn execute(
+    steps: &[Step<'_>],
+    cluster: &Cluster,
+    connection: &mut Connection,
+) -> Result<(), Exit> {
+    let (mut change, by) = (cluster.change()?, operator_name());
+    for step in steps {
+        let is_config = !matches!(step.item, Item::Limit { .. } | Item::Labels { .. });
+        let requests = requests_for(step, cluster.now());
+        for fields in &requests.forms {
+            let mut form = borrow_pairs(fields);
+            form.extend(is_config.then_some(("by", by.as_str())));
+            let request = HttpRequest {
+                method: requests.method,
+                form: &form,
+                expect: is_config.then_some(change),
+                ..HttpRequest::get(&requests.path)
+            };
+            let answer = connection.send(&request).await.map_err(|exit| Exit {
+                message: format!("{}: {exit}", step.item),
+                ..exit
+            })?;
+            if is_config {
+                change = read_body(&answer["change"])?;
+            }
+            for warning in array_or_empty(&answer["warnings"]) {
+                eprintln!(
+                    "tenure: warning: {}: {}",
+                    step.item,
+                    safe_json_text(warning)
+                );
+            }
+        }
+    }
+    Ok(())
+}
+
+fn borrow_pairs(fields: &Fields) -> Vec<(&str, &str)> {
+    fields
+        .iter()
+        .map(|(name, value)| (&**name, &**value))
+        .collect()
+}
+
+/// The new values that differ. A request keeps the quotas that it does not name.
+fn changed_fields(step: &Step<'_>) -> Fields {
+    let quotas = step.item.quota_names().iter();
+    let mut fields = Fields::from_iter(quotas.map(|it| ((*it).into(), NONE.into())));
+    fields.extend(step.new.cloned().unwrap_or_default());
+    fields.retain(|name, _| step.new.is_some() && step.changes(name));
+    fields
+}
+
+fn requests_for(step: &Step<'_>, now: Timestamp) -> Requests {
+    let mut form = changed_fields(step);
+    let method = if step.new.is_some() { "PUT" } else { "DELETE" };
+    let (method, path, forms) = match step.item {
+        Item::Settings => {
+            let each = form.into_iter().map(|it| Fields::from([it]));
+            ("PATCH", "/v1/config".into(), each.collect())
+        }
+        Item::Zone { zone } => {
+            // These need requests of their own. The first request creates the zone.
+            let [group, rate] = ["group", "rate"].map(|it| Some([form.remove_entry(it)?].into()));
+            let forms = [group, Some(form), rate].into_iter().flatten();
+            (method, format!("/v1/zones/{zone}"), forms.collect())
+        }
+        Item::Limit { zone, name } => {
+            let path = format!(
+                "/v1/zones/{zone}/limits/{}",
+                name.replace('/', "/overrides/")
+            );
+            (method, path, vec![step.new.cloned().unwrap_or_default()])
+        }
+        Item::Labels { zone, lock } => {
+            let new = step.new.cloned().unwrap_or_default();
+            let mut old = step.old.into_iter().flat_map(Fields::keys);
+            // An addition keeps a label that another client has just set.
+            let (verb, name, labels) = match old.all(|it| new.contains_key(it)) {
+                true => ("label", "set", form),
+                false => ("write", "labels", new),
+            };
+            let lock = percent_encode(lock);
+            let path = format!("/v1/zones/{zone}/locks/-:{verb}?name={lock}");
+            let form = [(name.into(), join_with(labels.values(), ", "))];
+            ("POST", path, vec![form.into()])
+        }
+        Item::Permission { user, zone, text } => {
+            form.insert("right".into(), text.clone());
+            form.extend(zone.clone().map(|it| ("zone".into(), it)));
+            let verb = step.new.map_or("disallow", |_| "allow");
+            (
+                "POST",
+                format!("/v1/users/{}:{verb}", percent_encode(user)),
+                vec![form],
+            )
+        }
+        Item::Key { user, id } => {
+            if let Some(key) = step.new {
+                let ttl_ms = key_expiry(key).duration_since(now).as_millis().max(1);
+                form = [
+                    ("user".into(), user.clone()),
+                    ("ttl".into(), format!("{ttl_ms}ms")),
+                ]
+                .into();
+            }
+            (method, format!("/v1/api-keys/{id}"), vec![form])
+        }
+    };
+    Requests {
+        method,
+        path,
+        forms,
+    }
+}

@@ -1,0 +1,162 @@
+//! Refuses a target that would lock out the caller, or that the servers would refuse halfway.
+
+use super::Target;
+use crate::commands::admin::apply::state::{DEFAULT_ZONE, Fields, Item, key_expiry, limit_shape};
+use crate::connect::all_zones::ALL_ZONES;
+use crate::connect::credentials;
+use crate::output::exit::Exit;
+use crate::output::text::{join_with, to_hex};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tenure_core::base::limits::{API_KEY_MS_MAX, API_KEYS_MAX, RULES_MAX, ZONES_MAX};
+use tenure_core::config::{KeyHash, Right, Rule, Verb};
+use tenure_core::protocol::tags::Tags;
+
+impl Target<'_> {
+    pub(super) fn check(&self) -> Result<(), Exit> {
+        for (item, fields) in &self.state {
+            if let Some(reason) = self.find_misfit(item, fields) {
+                return Err(self.file.error(item, reason));
+            }
+        }
+        self.check_removed_zones()?;
+        self.check_duplicates()?;
+        self.check_counts()?;
+        self.cluster
+            .caller()
+            .map_or(Ok(()), |it| self.check_caller(it))
+    }
+
+    fn find_misfit(&self, item: &Item, fields: &Fields) -> Option<&'static str> {
+        let old = self.cluster.state().get(item);
+        match item {
+            Item::Permission {
+                zone: Some(zone), ..
+            } if zone != ALL_ZONES => {
+                let exists = self.state.contains_key(&Item::zone(zone));
+                (!exists).then_some("there is no such zone: add it to the file")
+            }
+            _ if old == Some(fields) => None,
+            Item::Settings => {
+                let min: usize = fields.get("members_min")?.parse().ok()?;
+                (min > self.cluster.member_count())
+                    .then_some("members_min exceeds the number of servers")
+            }
+            Item::Zone { .. } if old.is_none() => {
+                let is_ready = self.cluster.can_create_zone_in(fields.get("group")?);
+                (!is_ready).then_some("its group is unknown or incomplete: see `tenure group ls`")
+            }
+            Item::Labels { .. } => Tags::from_text(&join_with(fields.values(), ", "))
+                .is_err()
+                .then_some("they do not fit beside the lock's other labels: add --prune"),
+            Item::Key { .. } => {
+                let last = self.cluster.now() + Duration::from_millis(API_KEY_MS_MAX);
+                (key_expiry(fields) > last).then_some("an API key can last for at most ten years")
+            }
+            _ => None,
+        }
+    }
+
+    fn check_removed_zones(&self) -> Result<(), Exit> {
+        for zone in &self.prune.remove_zone {
+            let item = Item::zone(zone);
+            let reason = if zone == DEFAULT_ZONE {
+                "cannot be removed"
+            } else if self.state.contains_key(&item) {
+                "is in the file: remove it there first"
+            } else if self.cluster.state().contains_key(&item) && !self.cluster.is_drained(zone) {
+                &format!(
+                    "is not drained: run `tenure zone {zone} state=draining`, and wait for its clients"
+                )
+            } else if let Some(limit) = self
+                .state
+                .keys()
+                .find(|it| it.parent().as_ref() == Some(&item))
+            {
+                &format!("has the {limit} in use: name that with --remove-limit")
+            } else {
+                continue;
+            };
+            return Err(Exit::config(format!("{item} {reason}")));
+        }
+        Ok(())
+    }
+
+    fn check_duplicates(&self) -> Result<(), Exit> {
+        let (mut keys, mut limits) = (BTreeMap::new(), BTreeMap::new());
+        for item in self.cluster.state().keys().chain(self.file.state().keys()) {
+            if let Item::Key { user, id } = item
+                && let Some(other) = keys.insert(id, user).filter(|it| *it != user)
+            {
+                return Err(self.file.error(
+                    item,
+                    format!("it belongs to {other}: each user needs another key"),
+                ));
+            }
+        }
+        for (item, fields) in &self.state {
+            if matches!(item, Item::Limit { .. })
+                && let Some(other) = limits.insert((item.parent(), limit_shape(fields)), item)
+            {
+                let is_named = self.file.state().contains_key(item);
+                let [item, other] = if is_named {
+                    [item, other]
+                } else {
+                    [other, item]
+                };
+                return Err(self.file.error(
+                    item,
+                    format!("{other} has the same group: remove one of them"),
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Old zones and permissions go only after the new ones exist.
+    fn check_counts(&self) -> Result<(), Exit> {
+        let both = BTreeSet::from_iter(self.cluster.state().keys().chain(self.state.keys()));
+        let zones = both.iter().filter(|it| matches!(it, Item::Zone { .. }));
+        let rules = both
+            .iter()
+            .filter(|it| matches!(it, Item::Permission { .. }));
+        let keys = self
+            .state
+            .keys()
+            .filter(|it| matches!(it, Item::Key { .. }));
+        let counts = [
+            ("zones", zones.count(), ZONES_MAX),
+            ("permissions", rules.count(), RULES_MAX),
+            ("API keys", keys.count(), API_KEYS_MAX),
+        ];
+        match counts.iter().find(|(_, count, max)| count > max) {
+            Some((name, count, max)) => Err(Exit::config(format!(
+                "this needs room for {count} {name}, and {max} fit: remove some before you add others"
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    fn check_caller(&self, caller: &str) -> Result<(), Exit> {
+        // With a client certificate, any of the user's keys may be the one in use.
+        let own = credentials::api_key().map(|it| to_hex(&KeyHash::of(it).0));
+        let is_own_key = |item: &&Item| matches!(item, Item::Key { user, id } if user == caller && own.as_ref().is_none_or(|it| it == id));
+        let is_own_admin = |item: &&Item| match item {
+            Item::Permission { user, text, .. } if text == Verb::Admin.name() => Rule {
+                user: user.clone(),
+                right: Right::ADMIN,
+            }
+            .applies_to(caller),
+            _ => false,
+        };
+        let mut keys = self.cluster.state().keys().filter(is_own_key);
+        let lost = match keys.find(|it| !self.state.contains_key(it)) {
+            Some(key) => key.to_string(),
+            None if self.state.keys().any(|it| is_own_admin(&it)) => return Ok(()),
+            None => format!("permission 'admin' of {caller}"),
+        };
+        Err(Exit::config(format!(
+            "the file would lock you out: add the {lost} to it, or use --root"
+        )))
+    }
+}
