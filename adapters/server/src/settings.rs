@@ -31,7 +31,7 @@ mod cluster_source;
 mod listen_setting;
 mod own_address;
 mod token_key_location;
-mod toml_hint;
+pub mod toml_hint;
 mod webhook;
 
 pub use certificate_host_names::parse_host_name;
