@@ -17,7 +17,9 @@ mod system;
 pub mod token_key;
 
 pub use data_dir::open::verify_data_dir;
-pub use first_start::{OtherClusterError, check_data_fits_member_list, rehearse_restore};
+pub use first_start::{
+    OtherClusterError, check_data_fits_member_list, is_lone_founder, rehearse_restore,
+};
 pub use join::{JoinError, read_invitation};
 pub use root_access::{RootAccess, RootError};
 pub use security::cert_folder::{CertFileError, reload_certificates};
@@ -28,5 +30,5 @@ pub use settings::{
 };
 pub use tenure_disk::{CounterReader, Counters, create_private_folder};
 pub use tenure_host::{HostError, Status};
-pub use tenure_http::{bodies, client, typed_time};
+pub use tenure_http::{RotationStage, bodies, client, generate_api_key, typed_time};
 pub use tenure_tcp::BootstrapError;
