@@ -64,7 +64,10 @@ async fn apply(args: &ApplyArgs) -> Result<ExitCode, Exit> {
     }
     let mut connection = Connection::to_home(&args.service).await?;
     for _ in 0..PLANS_MAX {
-        let cluster = Cluster::read(&mut connection).await?;
+        let mut cluster = Cluster::read(&mut connection).await?;
+        for zone in args.prune.zones() {
+            cluster.read_zone_use(zone, &mut connection).await?;
+        }
         let target = Target::decide(&file, &cluster, &args.prune)?;
         for warning in target.warnings() {
             eprintln!("tenure: warning: {warning}");

@@ -18,7 +18,7 @@ use tenure_rt::clock;
 
 pub(super) struct Cluster {
     state: State,
-    /// The limits with holders or waiting claims.
+    /// The limits with holders or waiting claims, and the zones that [`Self::read_zone_use`] found in use.
     in_use: BTreeSet<Item>,
     withdrawn_keys: BTreeSet<String>,
     /// `None` during a rotation, when the servers take any API key.
@@ -63,11 +63,11 @@ impl Cluster {
         for user in array_or_empty(&users["users"]) {
             cluster.add_user(user)?;
         }
-        for limit in connection.list("limits", "").await? {
+        for limit in connection.list("all-zones", "limits", "").await? {
             cluster.add_limit(&limit)?;
         }
         for row in connection
-            .list("locks", "&reserved=true&labels=_pairs%3E0")
+            .list("all-zones", "locks", "&reserved=true&labels=_pairs%3E0")
             .await?
         {
             let key = Key::from_text(str_or_empty(&row["lock"])).map_err(Exit::refused)?;
@@ -81,6 +81,28 @@ impl Cluster {
                 .insert(item, label_fields(&labels.map_err(Exit::refused)?));
         }
         Ok(cluster)
+    }
+
+    /// Finds out whether a zone has anything but limits and labels.
+    pub(super) async fn read_zone_use(
+        &mut self,
+        zone: &str,
+        connection: &mut Connection,
+    ) -> Result<(), Exit> {
+        if !self.is_draining(zone) {
+            return Ok(());
+        }
+        let scope = format!("zones/{zone}");
+        let mut rows = connection.list(&scope, "locks", "&reserved=true").await?;
+        rows.retain(|lock| {
+            let data = ["value", "value_hex", "taints"].map(|it| &lock["written"][it]);
+            lock["state"] != "free" || !lock["gate"].is_null() || data != [&Value::Null; 3]
+        });
+        for name in ["sessions", "queues"] {
+            rows.extend(connection.list(&scope, name, "").await?);
+        }
+        self.in_use.extend(rows.first().map(|_| Item::zone(zone)));
+        Ok(())
     }
 
     fn add_user(&mut self, body: &Value) -> Result<(), Exit> {
@@ -164,15 +186,13 @@ impl Cluster {
         groups.any(|it| it["name"] == group && is_usable(it))
     }
 
-    /// Whether a zone is draining, and has no clients as far as `home` knows.
-    pub(super) fn is_drained(&self, zone: &str) -> bool {
-        let is_unused = |it: &Value| it["used"]["locks"] == 0 && it["used"]["sessions"] == 0;
+    pub(super) fn is_draining(&self, zone: &str) -> bool {
         let mut zones = array_or_empty(&self.config["zones"]).iter();
-        zones.any(|it| it["name"] == zone && it["state"] == "draining" && is_unused(it))
+        zones.any(|it| it["name"] == zone && it["state"] == "draining")
     }
 
-    pub(super) fn is_in_use(&self, limit: &Item) -> bool {
-        self.in_use.contains(limit)
+    pub(super) fn is_in_use(&self, item: &Item) -> bool {
+        self.in_use.contains(item)
     }
 
     pub(super) fn is_withdrawn(&self, key_id: &str) -> bool {

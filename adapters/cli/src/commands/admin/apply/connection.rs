@@ -41,9 +41,14 @@ impl Connection {
         self.send(&HttpRequest::get(path)).await
     }
 
-    /// All rows of a list of all zones. Each field of `query` begins with `&`.
-    pub(super) async fn list(&mut self, name: &str, query: &str) -> Result<Vec<Value>, Exit> {
-        let first = format!("/v1/all-zones/{name}?limit={PAGE_MAX}{query}");
+    /// All rows of the list `/v1/{scope}/{name}`. Each field of `query` begins with `&`.
+    pub(super) async fn list(
+        &mut self,
+        scope: &str,
+        name: &str,
+        query: &str,
+    ) -> Result<Vec<Value>, Exit> {
+        let first = format!("/v1/{scope}/{name}?limit={PAGE_MAX}{query}");
         let (mut rows, mut path) = (Vec::new(), first.clone());
         loop {
             let page = self.get(&path).await?;

@@ -135,6 +135,9 @@ impl StateFile {
         }
         for labels in node.get("labels").map_or(Ok(Vec::new()), Node::entries)? {
             let key = parse_lock_name(labels.name()).map_err(|it| labels.mistake(it))?;
+            if key.path_prefix().is_some() || labels.name().ends_with('*') {
+                return Err(labels.mistake("a prefix has no labels: set them on each lock"));
+            }
             let item = Item::Labels {
                 zone: zone.into(),
                 lock: format_lock(&key),

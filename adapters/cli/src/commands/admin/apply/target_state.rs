@@ -33,6 +33,10 @@ impl PruneArgs {
         self.prune
     }
 
+    pub(super) fn zones(&self) -> &[String] {
+        &self.remove_zone
+    }
+
     /// The option that the command line lacks for the removal of an item.
     fn missing_option(&self, item: &Item, cluster: &Cluster) -> Option<String> {
         match item {

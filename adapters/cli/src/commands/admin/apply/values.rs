@@ -116,10 +116,11 @@ pub(super) fn parse_permission(text: &str) -> Result<Right, String> {
     Ok(right)
 }
 
-/// A name that looks like a mistake is accepted only in quotes.
+/// A name that looks like a mistake or a prefix is accepted only in quotes.
 pub(super) fn format_lock(key: &Key) -> String {
     match key.doubt() {
         Some(lint) if lint.is_slip() => key.in_quotes(),
+        _ if key.path().is_some_and(|it| it.ends_with('*')) => key.in_quotes(),
         _ => key.to_string(),
     }
 }

@@ -64,9 +64,9 @@ impl Target<'_> {
                 "cannot be removed"
             } else if self.state.contains_key(&item) {
                 "is in the file: remove it there first"
-            } else if self.cluster.state().contains_key(&item) && !self.cluster.is_drained(zone) {
+            } else if self.cluster.state().contains_key(&item) && !self.cluster.is_draining(zone) {
                 &format!(
-                    "is not drained: run `tenure zone {zone} state=draining`, and wait for its clients"
+                    "is not draining: run `tenure zone {zone} state=draining`, and wait for its clients"
                 )
             } else if let Some(limit) = self
                 .state
@@ -74,6 +74,8 @@ impl Target<'_> {
                 .find(|it| it.parent().as_ref() == Some(&item))
             {
                 &format!("has the {limit} in use: name that with --remove-limit")
+            } else if self.cluster.is_in_use(&item) {
+                "is not empty: see `tenure ls`, `tenure sessions` and `tenure items`, each with --zone"
             } else {
                 continue;
             };
