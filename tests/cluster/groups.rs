@@ -19,6 +19,7 @@ use tenure_tests::process::Process;
 use tenure_tests::release::{Release, USERS_LEVEL};
 
 mod api_keys;
+mod apply;
 mod default_zone;
 mod faults;
 mod features;
