@@ -12,7 +12,7 @@ import { describe, test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { Client } from "../../dist/cjs/index.js";
 import { connect, readInputs } from "../inputs.mjs";
-import { Job, example } from "./job.mjs";
+import { Job, example, removeJobs } from "./job.mjs";
 
 /** @import { Values } from "./job.mjs" */
 
@@ -24,7 +24,7 @@ const RUN_URL = "https://github.example/shop/web/actions/runs/7";
 const setting = (name) => process.env[name] ?? assert.fail(`set ${name}, or use \`tests/conformance/run node\``);
 const root = mkdtempSync(join(tmpdir(), "tenure-action-"));
 // Windows cannot remove the open logs of the renewers, which outlast this process.
-if (process.platform !== "win32") process.on("exit", () => rmSync(root, { recursive: true }));
+if (process.platform !== "win32") process.on("exit", () => removeJobs(root));
 const place = { TENURE_ENDPOINTS: setting("ACTION_SERVER"), HOME: root, TENURE_CLIENT_FILE: join(root, "client.toml") };
 writeFileSync(place.TENURE_CLIENT_FILE, "");
 const admin = new Client({ endpoints: place.TENURE_ENDPOINTS, apiKey: setting("ACTION_ADMIN_KEY"), zone: "default" });

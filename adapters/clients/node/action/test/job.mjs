@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -133,4 +133,11 @@ export class Job {
         if (error) assert.match(/^::error::.*/m.exec(this.log)?.[0] ?? "", error);
         return this;
     }
+}
+
+/** Renames the folder first, since a renewer that has yet to end may add a file to it.
+ * @param {string} folder */
+export function removeJobs(folder) {
+    renameSync(folder, `${folder}.ended`);
+    rmSync(`${folder}.ended`, { recursive: true });
 }

@@ -2,13 +2,13 @@
 // It needs the variables of action.test.mjs, and the program in TENURE.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { Client } from "../../dist/cjs/index.js";
 import { Work, findProcess } from "../processes.mjs";
-import { pathOf } from "./job.mjs";
+import { pathOf, removeJobs } from "./job.mjs";
 import { CHECKS, EXAMPLES, github, laterJob, verifyingJob } from "./examples.mjs";
 import { Workflow, setting, until } from "./workflow.mjs";
 
@@ -18,7 +18,7 @@ import { Workflow, setting, until } from "./workflow.mjs";
 
 const ttl = "10s";
 const root = mkdtempSync(join(tmpdir(), "tenure-losses-"));
-process.on("exit", () => rmSync(root, { recursive: true }));
+process.on("exit", () => removeJobs(root));
 const zone = "shop";
 const admin = new Client({ endpoints: setting("ACTION_SERVER"), apiKey: setting("ACTION_ADMIN_KEY"), zone });
 await admin.request("PUT", `/v1/zones/${zone}`);
