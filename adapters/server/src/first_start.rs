@@ -237,6 +237,16 @@ pub(crate) async fn determine_data_dir_owner(
         lobby.wait_reason.send_replace(String::new());
         joined = join_if_empty(settings).await?;
     }
+    Box::pin(fill_empty_data_dir(settings, joined, lobby)).await
+}
+
+/// Founds, restores or joins a cluster.
+async fn fill_empty_data_dir(
+    settings: &Settings,
+    joined: Option<JoinResponse>,
+    lobby: BootstrapListeners<'_>,
+) -> Result<DirectoryOwner, StartError> {
+    let dir = &settings.data;
     let mut restored = None;
     let joins = joined
         .as_ref()

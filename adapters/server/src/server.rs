@@ -119,8 +119,7 @@ impl Server {
         report.record_config_and_boot(config, &disk, recovered.boot);
         let contacts = known_peer_addresses(settings, newest.as_ref());
         let (handshake, store) = build_peer_admission(settings, &disk, config, recovered.boot)?;
-        let level = disk.superblock().map_or(Level::LATEST, |block| block.level);
-        let (publisher, published) = publish_config(config, level, settings);
+        let (publisher, published) = publish_config(config, &disk, settings);
         let mesh = Mesh::start(
             (contacts, security.dialer()),
             published.clone(),
@@ -244,9 +243,10 @@ fn stop_when_superseded(node: NodeSender) -> oneshot::Sender<Superseded> {
 /// Publishes each configuration to the other tasks, and to the file of the members.
 fn publish_config(
     config: &Config,
-    stored_level: Level,
+    disk: &Disk,
     settings: &Settings,
 ) -> (Publisher, PublishedConfig) {
+    let stored_level = disk.superblock().map_or(Level::LATEST, |block| block.level);
     let (publisher, published) = tenure_host::config_channel(config.clone());
     publisher.set_stored_level(stored_level);
     if stored_level > settings.max_level {

@@ -14,8 +14,8 @@ use crate::base::lock_name_pairs::{
 };
 use crate::base::value_parsers::normalize_keyword;
 use alloc::string::String;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
+use bytes::Bytes;
 use indexed_list::IndexedList;
 use serde::{Deserialize, Serialize};
 
@@ -296,7 +296,7 @@ pub struct Rights {
     keys: IndexedList<ApiKeyRecord>,
     /// Stored apart, and not hashed.
     #[serde(skip)]
-    withdrawn_keys: Arc<[[u8; 8]]>,
+    withdrawn_keys: Bytes,
 }
 
 /// Checks the name of a user that an API key or a certificate proves.
@@ -392,7 +392,7 @@ impl Rights {
     pub(super) fn check(&self, is_zone: impl Fn(ZoneId) -> bool) -> Result<(), &'static str> {
         if self.rules.len() > RULES_MAX
             || self.keys.len() > API_KEYS_MAX
-            || self.withdrawn_keys.len() > WITHDRAWN_KEYS_MAX
+            || self.withdrawn_keys().len() > WITHDRAWN_KEYS_MAX
         {
             return Err("there are too many rules or API keys");
         }

@@ -19,6 +19,22 @@ impl Groups {
         }
     }
 
+    /// Checks a backup with the program that servers are started with.
+    fn assert_backup_is_readable(&self, server: usize) {
+        let backup = self
+            .folder
+            .path()
+            .join(format!("{server}.backup"))
+            .display()
+            .to_string();
+        self.operate(server, &format!("snapshot save {backup}"));
+        let status = self
+            .command(&self.program, server, &format!("snapshot status {backup}"))
+            .output()
+            .expect("it runs");
+        assert!(status.status.success(), "{status:?}");
+    }
+
     fn assert_refused_with(&self, words: &str, reason: &str) {
         let output = self.try_operate(HOME, words);
         assert!(
@@ -74,24 +90,8 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
             .contains("level 5, until TENURE_MAX_LEVEL")
     );
     groups.program = release.program();
-    for server in [HOME, perth] {
-        let backup = groups
-            .folder
-            .path()
-            .join(format!("{server}.backup"))
-            .display()
-            .to_string();
-        groups.operate(server, &format!("snapshot save {backup}"));
-        let status = groups
-            .command(
-                &groups.program,
-                server,
-                &format!("snapshot status {backup}"),
-            )
-            .output()
-            .expect("it runs");
-        assert!(status.status.success(), "{status:?}");
-    }
+    groups.assert_backup_is_readable(HOME);
+    groups.assert_backup_is_readable(perth);
     for server in 0..=perth {
         groups.servers[server].signal(Signal::TERM);
         groups.servers[server].wait_for_exit(PATIENCE);

@@ -282,23 +282,23 @@ pub(crate) const fn role_name(role: Role) -> &'static str {
 
 impl<'a> ChangeBody<'a> {
     fn from_change(shared: &'a SharedConfig, change: &'a Change) -> Self {
-        match change {
-            Change::Member(member) => Self::Member(MemberBody::of(member)),
-            Change::Zone { name, quota } => Self::Zone {
+        match *change {
+            Change::Member(ref member) => Self::Member(MemberBody::of(member)),
+            Change::Zone { ref name, quota } => Self::Zone {
                 name,
-                quota: QuotaBody::of(*quota),
+                quota: QuotaBody::of(quota),
             },
-            Change::Policy(policy) => Self::Policy {
+            Change::Policy(ref policy) => Self::Policy {
                 members_min: policy.members_min,
                 leader_location: &policy.leader_location,
             },
-            Change::Add(member) => Self::Add(MemberBody::of(member)),
+            Change::Add(ref member) => Self::Add(MemberBody::of(member)),
             Change::Role { node, role } => Self::Role {
                 id: node.get(),
-                role: role_name(*role),
+                role: role_name(role),
             },
             Change::Remove { node } => Self::Remove { id: node.get() },
-            Change::Replace { old, new } => Self::Replace {
+            Change::Replace { old, ref new } => Self::Replace {
                 id: old.get(),
                 by: MemberBody::of(new),
             },
@@ -308,50 +308,48 @@ impl<'a> ChangeBody<'a> {
                 ttl_ms,
                 ..
             } => Self::Invite {
-                role: role_name(*role),
-                approve: *approve,
-                ttl_ms: *ttl_ms,
+                role: role_name(role),
+                approve,
+                ttl_ms,
             },
             Change::Uninvite { secret_hash: _ } => Self::Uninvite {},
-            Change::Join { member, .. } => Self::Join(MemberBody::of(member)),
+            Change::Join { ref member, .. } => Self::Join(MemberBody::of(member)),
             Change::Approve { node } => Self::Approve { id: node.get() },
-            Change::Epoch(next) => Self::Epoch {
+            Change::Epoch(ref next) => Self::Epoch {
                 epoch: next.epoch().get(),
                 voters: next.seats().iter().map(|seat| seat.node.get()).collect(),
             },
             Change::Drain { node, drains } => Self::Drain {
                 id: node.get(),
-                drains: *drains,
+                drains,
             },
-            Change::Access { name, access } => Self::ZoneState {
+            Change::Access { ref name, access } => Self::ZoneState {
                 name,
                 state: access.name(),
             },
-            Change::Rate { name, rate } => Self::ZoneRate { name, rate: *rate },
+            Change::Rate { ref name, rate } => Self::ZoneRate { name, rate },
             Change::Enforce(enforcement) => Self::Rights(enforcement.name()),
             Change::ApiKey {
-                user,
-                hash: _,
+                ref user,
                 ttl_ms,
-                is_only: _,
-                right,
+                ref right,
+                ..
             } => Self::ApiKey {
                 user,
-                ttl_ms: *ttl_ms,
+                ttl_ms,
                 allow: right.as_ref().map(|right| RightBody::of(shared, right)),
             },
-            Change::SetApiKey { user, ttl_ms, .. } => Self::SetApiKey {
-                user,
-                ttl_ms: *ttl_ms,
-            },
-            Change::RemoveApiKey { user, .. } => Self::RemoveApiKey { user },
-            Change::Allow(rule) => Self::Allow(RuleBody::of(shared, rule)),
-            Change::Disallow(rule) => Self::Disallow(RuleBody::of(shared, rule)),
-            Change::RemoveZone(name, _) => Self::RemoveZone { name },
-            Change::RemoveUser(user) => Self::RemoveUser { user },
+            Change::SetApiKey {
+                ref user, ttl_ms, ..
+            } => Self::SetApiKey { user, ttl_ms },
+            Change::RemoveApiKey { ref user, .. } => Self::RemoveApiKey { user },
+            Change::Allow(ref rule) => Self::Allow(RuleBody::of(shared, rule)),
+            Change::Disallow(ref rule) => Self::Disallow(RuleBody::of(shared, rule)),
+            Change::RemoveZone(ref name, _) => Self::RemoveZone { name },
+            Change::RemoveUser(ref user) => Self::RemoveUser { user },
             Change::ElectionTimeout(timeout) => Self::ElectionTimeoutMs(timeout.as_ms()),
-            Change::Tunnel(is_on) => Self::Tunnel(*is_on),
-            Change::Group(change) => Self::Groups(change.summary()),
+            Change::Tunnel(is_on) => Self::Tunnel(is_on),
+            Change::Group(ref change) => Self::Groups(change.summary()),
             Change::Retention(retention) => Self::History {
                 history_age_ms: retention.age_ms,
                 history_size: retention.bytes,

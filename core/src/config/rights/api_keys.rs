@@ -55,11 +55,11 @@ impl Rights {
 
     /// The first bytes of the hashes of removed API keys, the oldest first.
     pub fn withdrawn_keys(&self) -> &[[u8; 8]] {
-        &self.withdrawn_keys
+        self.withdrawn_keys.as_chunks().0
     }
 
     pub(in crate::config) fn set_withdrawn_keys(&mut self, keys: Vec<[u8; 8]>) {
-        self.withdrawn_keys = keys.into();
+        self.withdrawn_keys = keys.into_flattened().into();
     }
 
     /// Adds an API key. It may replace all other keys of its user.
@@ -92,7 +92,11 @@ impl Rights {
         match self.find_api_key(hash) {
             Some(known) if known.user != user => return Err(ChangeConflict::ForeignApiKey),
             Some(known) => self.revise_api_key(hash, known.revision.wrapping_add(1), now, until),
-            None if self.withdrawn_keys.iter().any(|it| hash.0.starts_with(it)) => {
+            None if self
+                .withdrawn_keys()
+                .iter()
+                .any(|it| hash.0.starts_with(it)) =>
+            {
                 return Err(ChangeConflict::WithdrawnApiKey);
             }
             None => self.add_api_key(user, hash, until, false),
@@ -212,7 +216,7 @@ impl SharedConfig {
             .keys
             .iter()
             .filter(|it| !rights.has_api_key(it));
-        let mut all = rights.withdrawn_keys.to_vec();
+        let mut all = rights.withdrawn_keys().to_vec();
         all.extend(removed.filter_map(|it| it.hash.0.first_chunk::<8>()));
         rights.set_withdrawn_keys(all.split_off(all.len().saturating_sub(WITHDRAWN_KEYS_MAX)));
     }

@@ -3,6 +3,11 @@
 //! Requests find their items by a binary search. A clone shares the list, since every reader of the
 //! configuration gets one. The list also keeps its encoding, which each change hashes.
 
+#![expect(
+    clippy::disallowed_types,
+    reason = "a shared list is copied before any change, so each owner has a value of its own"
+)]
+
 use crate::config::codec::serialize;
 use alloc::sync::Arc;
 use alloc::vec::Vec;

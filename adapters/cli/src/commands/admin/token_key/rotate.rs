@@ -89,7 +89,7 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
     for obstacle in obstacles {
         print_line(format!(
             "- {}",
-            terminal_safe_text(&complete_commands_in_message(&obstacle))
+            terminal_safe_text(complete_commands_in_message(&obstacle))
         ))?;
     }
     Err(Exit::refused(
