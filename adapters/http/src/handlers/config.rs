@@ -19,8 +19,8 @@ use tenure_core::base::ids::{Slot, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::base::value_parsers::{Address, ParsedDuration};
 use tenure_core::config::{
-    Access, AppliedChange, Change, Enforcement, HOME_NAME, Invite, Member, PlannedRole, Quota,
-    Retention, Role, SharedConfig, Zone,
+    Access, AppliedChange, Change, Enforcement, HOME_NAME, Invite, Member, Membership, PlannedRole,
+    Policy, Quota, Retention, Role, SharedConfig, Zone,
 };
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
@@ -281,6 +281,20 @@ pub(crate) const fn role_name(role: Role) -> &'static str {
 }
 
 impl<'a> ChangeBody<'a> {
+    fn from_policy(policy: &'a Policy) -> Self {
+        Self::Policy {
+            members_min: policy.members_min,
+            leader_location: &policy.leader_location,
+        }
+    }
+
+    fn from_epoch(next: &Membership) -> Self {
+        Self::Epoch {
+            epoch: next.epoch().get(),
+            voters: next.seats().iter().map(|seat| seat.node.get()).collect(),
+        }
+    }
+
     fn from_change(shared: &'a SharedConfig, change: &'a Change) -> Self {
         match *change {
             Change::Member(ref member) => Self::Member(MemberBody::of(member)),
@@ -288,10 +302,7 @@ impl<'a> ChangeBody<'a> {
                 name,
                 quota: QuotaBody::of(quota),
             },
-            Change::Policy(ref policy) => Self::Policy {
-                members_min: policy.members_min,
-                leader_location: &policy.leader_location,
-            },
+            Change::Policy(ref policy) => Self::from_policy(policy),
             Change::Add(ref member) => Self::Add(MemberBody::of(member)),
             Change::Role { node, role } => Self::Role {
                 id: node.get(),
@@ -315,10 +326,7 @@ impl<'a> ChangeBody<'a> {
             Change::Uninvite { secret_hash: _ } => Self::Uninvite {},
             Change::Join { ref member, .. } => Self::Join(MemberBody::of(member)),
             Change::Approve { node } => Self::Approve { id: node.get() },
-            Change::Epoch(ref next) => Self::Epoch {
-                epoch: next.epoch().get(),
-                voters: next.seats().iter().map(|seat| seat.node.get()).collect(),
-            },
+            Change::Epoch(ref next) => Self::from_epoch(next),
             Change::Drain { node, drains } => Self::Drain {
                 id: node.get(),
                 drains,
