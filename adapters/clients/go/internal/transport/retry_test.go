@@ -3,8 +3,10 @@ package transport
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,6 +82,14 @@ func TestARenewalThatTimedOutStaysOpenUntilTheNextHasTimedOut(t *testing.T) {
 		Silence)
 	client := clientOf(t, 0, m)
 	Expect(t, client.renew(100*time.Millisecond), nil)
+}
+
+func TestTheFirstAttemptOfARenewalOutlastsThoseAtOtherServers(t *testing.T) {
+	t.Parallel()
+	thirdSent := make(chan struct{})
+	slow := NewMock(t, func(w http.ResponseWriter, r *http.Request) { <-thirdSent; OK(`{"ttl_ms":30000}`)(w, r) }, Silence)
+	third := NewMock(t, func(w http.ResponseWriter, r *http.Request) { close(thirdSent); Silence(w, r) }, Silence)
+	Expect(t, clientOf(t, 0, slow, NewMock(t, Silence), third).renew(time.Second), nil)
 }
 
 func TestASlowConnectionIsUsedAgain(t *testing.T) {
@@ -199,4 +209,18 @@ func TestTheFirstAttemptLeavesTimeBeforeADeadline(t *testing.T) {
 func TestMistakesAreNamed(t *testing.T) {
 	Mentions(t, clientOf(t, time.Second, NewMock(t, Reply(400, "text/plain", "an HTTPS server\n"), Silence)).push(), "HTTPS server")
 	Mentions(t, clientOf(t, 0, NewMock(t, Refuse(401, "unauthenticated"))).push(), "TENURE_API_KEY")
+}
+
+func TestAKeyThatExpiresCausesOneWarningADay(t *testing.T) {
+	var log strings.Builder
+	m := NewMock(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Tenure-Key-Expires-In", "600000")
+		served(w, r)
+	})
+	client := newClient(t, settings.Arguments{URLs: []string{m.URL}}, Options{Log: slog.New(slog.NewTextHandler(&log, nil))})
+	for _, warnings := range []int{1, 1, 2, 2} {
+		Expect(t, client.push(), nil)
+		Equal(t, strings.Count(log.String(), "the API key expires"), warnings)
+		client.slept.Add(int64(13 * time.Hour))
+	}
 }

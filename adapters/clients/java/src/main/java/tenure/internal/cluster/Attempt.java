@@ -67,6 +67,10 @@ final class Attempt {
         return exchange.response().isDone();
     }
 
+    boolean isDecisive() {
+        return isDone() && outcome().isFinal();
+    }
+
     /** Only for an attempt that is done. */
     Outcome outcome() {
         if (outcome == null) {
@@ -136,6 +140,8 @@ final class Attempt {
         Log log = transport.context().log();
         Consumer<String> warn = request.is(Request.Kind.RENEWAL) ? log::warnOnceInBackground : log::warnOnce;
         body.texts("warnings").forEach(warning -> warn.accept("the server warns: " + warning));
+        transport.warnOfKeyExpiry(response.header("Tenure-Key-Expires-In"),
+            request.is(Request.Kind.RENEWAL) ? log::warnInBackground : log::warn);
     }
 
     private Outcome.Kind classify(int status, Json body) {
