@@ -378,7 +378,10 @@ impl SettingsFile {
             let data = data.display();
             return Err(format!("`data`: {data} is a file, not a directory"));
         }
+        let own_key = TokenKeyLocation::in_data_dir(&data);
         let token_key = match (&self.token_key, &origin) {
+            // Only there can an invited server store the key that it receives.
+            (Some(file), ClusterSource::Hosts(_)) if folder.join(file) == own_key.path() => own_key,
             (Some(file), _) => {
                 TokenKeyLocation::Shared(resolve_path_field(folder, "token_key", file)?)
             }
@@ -393,7 +396,7 @@ impl SettingsFile {
             {
                 return Err(JoinError::NoKey.to_string());
             }
-            (None, _) => TokenKeyLocation::in_data_dir(&data),
+            (None, _) => own_key,
         };
         let mut settings = Settings::new(origin, member, data, token_key);
         if let Some(text) = &self.bind {

@@ -296,7 +296,7 @@ fn listen_takes_one_address_as_the_flag_does() {
 }
 
 fn with_hosts(hosts: &str) -> String {
-    format!("cluster = 'shop'\ndata = 'data'\nhosts = [{hosts}]\n")
+    format!("cluster = 'shop'\ndata = 'data'\ntoken_key = 'data/token.key'\nhosts = [{hosts}]\n")
 }
 
 /// No machine has an address in 203.0.113.0/24 (RFC 5737).
@@ -305,6 +305,7 @@ fn a_server_finds_itself_in_its_list() {
     let parse = |text: &str| Settings::parse(text, Path::new("t.toml"));
     let mut host = parse(&with_hosts("'203.0.113.1', ' LocalHost '")).expect("it is listed");
     assert_eq!((&*host.member.peer, host.bind), ("localhost:7602", None));
+    assert!(matches!(host.token_key, TokenKeyLocation::Own(_)));
     assert_eq!(host.set_bootstrap(), Ok(()));
     assert_eq!(listed(&host).me(), NodeId::new(2));
     assert!(matches!(host.token_key, TokenKeyLocation::Shared(_)));

@@ -137,13 +137,7 @@ fn check_token_key(settings: &Settings) -> Check {
 
 /// The result if a running member has another token key. Each would refuse the tokens of the other.
 async fn check_token_key_mismatch(settings: &Settings) -> Option<Check> {
-    let own = match &settings.token_key {
-        TokenKeyLocation::Shared(path) if path.exists() => {
-            token_key::load(&settings.token_key).ok()?
-        }
-        TokenKeyLocation::Shared(_) | TokenKeyLocation::Own(_) => return None,
-    };
-    let own = token_key::key_id(&own);
+    let own = token_key::key_id(&token_key::load(&settings.token_key).ok()?);
     for name in settings.origin.other_addresses() {
         for address in resolve_all(&name).await.unwrap_or_default() {
             let theirs =
