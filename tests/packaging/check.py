@@ -22,6 +22,7 @@ from pathlib import Path
 import kubernetes_validate
 import yaml
 
+import chart_apply
 import release
 from containers import PATIENCE_S, Container, Image, Kubernetes, Network, folder, run, until
 from hosts import Host, outcome
@@ -71,7 +72,7 @@ def rendered(*lines: str) -> list[dict]:
     """The objects of a release after these `helm` commands of the manual, of which each keeps the earlier values."""
     [namespace] = {line.split()[2] for line in lines}
     [chart] = {word.replace("target/dist", str(results())) for line in lines for word in line.split() if ".tgz" in word}
-    values = [f"--set={it}" for line in lines for it in re.findall(r"--set (\S+)", line)]
+    values = ["=".join(it) for line in lines for it in re.findall(r"(--set|--set-file) (\S+)", line)]
     text = run("helm", "template", "tenure", chart, "--namespace", namespace, "--kube-version=1.30.0", *values)
     return [each for each in yaml.safe_load_all(text) if each]
 
@@ -440,6 +441,10 @@ def test_chart_limits_every_rule_to_the_job_of_its_service_monitor() -> None:
         assert set(matchers) == {'{job="tenure/shop"'}, rule
 
 
+def test_chart_has_a_new_job_for_each_file_and_keeps_its_servers() -> None:
+    chart_apply.check_jobs(with_values)
+
+
 def test_chart_refuses_wrong_values() -> None:
     for value in ("size=4", "replicas=5", "backup.enabled=true", "extraEnv[0].name=POD", "monitoring.alertLabels.cost-centre=a"):
         done = subprocess.run(["helm", "template", "adapters/packaging/chart", "--set", value], capture_output=True, text=True)
@@ -447,7 +452,7 @@ def test_chart_refuses_wrong_values() -> None:
 
 
 def test_chart_scrapes_the_pods_that_are_not_ready() -> None:
-    [[_, _, upgrade]] = manual_steps("Monitoring")
+    [[_, upgrade]] = manual_steps("Monitoring")
     objects = {(each["kind"], each["metadata"]["name"]): each for each in rendered(install_line(), upgrade)}
     members = objects["Service", "members"]
     assert objects["ServiceMonitor", "tenure"]["spec"]["selector"]["matchLabels"] == members["metadata"]["labels"]
@@ -690,10 +695,10 @@ def test_pods_are_backed_up_and_recovered_from_one_volume_as_the_manual_says():
 def test_pods_are_backed_up_by_the_cron_job() -> None:
     pods = new_cluster()
     here = folder()
-    [add_user, create_secret, upgrade, _], _ = manual_steps("Back up")
-    run(*with_kubectl(pods, add_user), cwd=here)
-    secret, file = create_secret.split()[-3::2]
-    pods.set_secret(secret, {file: (here / file).read_text()})
+    [create_secret, upgrade, _], _ = manual_steps("Back up")
+    chart_apply.add_users(pods, here, functools.partial(rendered, install_line()))
+    *_, secret, _, name, file = re.split("[ =]", create_secret)
+    pods.set_secret(secret, {name: (here / file).read_text()})
     [cron_job] = [each for each in rendered(install_line(), upgrade) if each["kind"] == "CronJob"]
     job = pods.start_pod("backup", cron_job["spec"]["jobTemplate"]["spec"]["template"]["spec"])
     assert job.wait() == 0, job.log()

@@ -170,7 +170,7 @@ class Container:
         os.kill(self.pid(), signal)
         return self.wait()
 
-    def wait(self):
+    def wait(self) -> int:
         return self._process.wait(PATIENCE_S)
 
 

@@ -25,7 +25,7 @@ def install(kubelet: Kubelet, namespace: str, values: str = "") -> str:
 
 
 def back_up(kubelet: Kubelet) -> None:
-    for line in manual_steps("Back up")[0]:
+    for line in manual_steps("Manage users in a file")[0] + manual_steps("Back up")[0]:
         kubelet.follow(line)
     kubelet.follow("kubectl -n tenure wait --for=condition=Complete --timeout=90s job/first-backup")
 

@@ -25,7 +25,7 @@ resources:
 zoneSpread: ScheduleAnyway
 nodeSelector: {}
 tolerations: []
-# Servers run on different nodes, unless you set `podAntiAffinity`. The pods of backups get only `nodeAffinity`.
+# Servers run on different nodes, unless you set `podAntiAffinity`. The pods of jobs get only `nodeAffinity`.
 affinity: {}
 priorityClassName: ""
 # An existing account. The pods need no permission, and get no token.
@@ -40,7 +40,7 @@ openshift: false
 # For all objects of the chart. The pods get the labels too.
 commonLabels: {}
 commonAnnotations: {}
-# For the pods of servers and of backups.
+# For the pods of servers and of jobs.
 podLabels: {}
 podAnnotations: {}
 # Variables of the servers, such as { name: TENURE_LOG_FORMAT, value: json }.
@@ -85,6 +85,13 @@ rollout:
   # Makes an update wait while another pod is down. It needs the permission to create a ValidatingAdmissionPolicy,
   # which belongs to no namespace.
   admissionPolicy: false
+
+# A job runs `tenure apply` whenever these values or its pod change. See docs/operate/apply.md.
+apply:
+  # The text of the file, as from --set-file apply.file=cluster.toml. Empty for no job.
+  file: ""
+  # Also removes what the file omits.
+  prune: false
 
 backup:
   # The PersistentVolumeClaim for the backups. Empty for no backups.

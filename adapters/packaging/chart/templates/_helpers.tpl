@@ -65,7 +65,7 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{- define "tenure.backupPodSettings" -}}
+{{- define "tenure.jobPodSettings" -}}
 {{ include "tenure.podSettings" . }}
 {{- with (.Values.affinity).nodeAffinity }}
 affinity:

@@ -14,7 +14,7 @@ spec:
     metadata:
       {{- include "tenure.podMetadata" (dict "root" . "name" "tenure-backup-reader") | nindent 6 }}
     spec:
-      {{- include "tenure.backupPodSettings" . | nindent 6 }}
+      {{- include "tenure.jobPodSettings" . | nindent 6 }}
       containers:
         - name: reader
           command: {{ include "tenure.idleCommand" . }}

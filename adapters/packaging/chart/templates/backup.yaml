@@ -15,7 +15,7 @@ spec:
           {{- include "tenure.podMetadata" (dict "root" . "name" "tenure-backup") | nindent 10 }}
         spec:
           restartPolicy: Never
-          {{- include "tenure.backupPodSettings" . | nindent 10 }}
+          {{- include "tenure.jobPodSettings" . | nindent 10 }}
           containers:
             - name: backup
               command: ["sh", "-c", "exec tenure snapshot save /backups/`date +%A`.backup"]

@@ -20,6 +20,11 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: tenure-backup
+        {{- if ($.Values.apply).file }}
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: tenure-apply
+        {{- end }}
         {{- toYaml . | nindent 8 }}
       {{- end }}
 {{- end }}
