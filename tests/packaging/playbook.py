@@ -169,6 +169,8 @@ def rotates_the_token_key_and_never_overwrites_it(site: Site) -> None:
     site.use_token_key(new)
     site.play()
     one.execute(rotate)
+    new = one.execute("cat new.key")
+    site.save_token_key(new)
     site.assert_repeatable()
     site.save_token_key(old)
     site.play(error="never overwritten")

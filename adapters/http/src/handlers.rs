@@ -1,7 +1,6 @@
 //! The operations of the API, by topic. `routes.rs` has the table of all of them.
 
 pub(crate) mod acquire;
-pub(crate) mod api_keys;
 pub(crate) mod backup;
 pub(crate) mod bookings;
 pub(crate) mod cluster;

@@ -28,7 +28,7 @@ mod transport;
 mod ui;
 
 pub use context::SnapshotPath;
-pub use handlers::api_keys::generate_api_key;
+pub use handlers::config::api_keys::generate_api_key;
 pub use handlers::events::history::extract::extract_path;
 pub use handlers::health::readiness_monitor::OnReadiness;
 pub use request::rotation_stage::{RotationStage, StageRequest};

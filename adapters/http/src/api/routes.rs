@@ -6,9 +6,9 @@ use crate::api::operation::ResponseFormat::{
 };
 use crate::api::operation::{ApiOperation, operations, schema_for};
 use crate::client::BINARY;
-use crate::handlers::api_keys;
 use crate::handlers::bookings::{self, CancelledBookingBody};
 use crate::handlers::cluster::{self, ClusterBody};
+use crate::handlers::config::api_keys;
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::{
     self, ConfigBody, HistoryBody, ListedZoneBody, MembersBody, ZonesBody,

@@ -27,6 +27,7 @@ use tenure_core::node::output::Reply;
 use tenure_core::query::ZoneUsage;
 use tenure_rt::clock::millis;
 
+pub(crate) mod api_keys;
 pub(crate) mod change;
 pub(crate) mod token_key;
 

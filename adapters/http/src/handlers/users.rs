@@ -1,7 +1,7 @@
 //! Users, their API keys and their rights.
 
 use crate::context::{Context, reply_to_problem};
-use crate::handlers::api_keys::{KEY_MS, generate_api_key, require_level_6};
+use crate::handlers::config::api_keys::{KEY_MS, generate_api_key, require_level_6};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::hex::to_hex;
 use crate::request::params::{ChangeParams, requests};

@@ -24,7 +24,7 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Limits", &["limits"]),
     ("Work queues", &["queues"]),
     ("Events and history", &["events", "history"]),
-    ("Users", &["me", "users"]),
+    ("Users", &["me", "users", "api-keys"]),
     ("Zones and settings", &["config", "zones"]),
     (
         "Servers",

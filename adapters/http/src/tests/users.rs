@@ -330,7 +330,8 @@ fn allowed(operation: &str) -> [bool; 4] {
         | "estimateHistoryDeletion" => [false, false, false, true],
         "transferLeader" | "changePolicy" | "putZone" | "moveMember" | "removeMember"
         | "changeRole" | "drainMember" | "undrainMember" | "uninviteMember" | "addUser"
-        | "removeUser" | "giveKey" | "allowUser" | "disallowUser" => [false, false, false, true],
+        | "removeUser" | "giveKey" | "setApiKey" | "removeApiKey" | "allowUser"
+        | "disallowUser" => [false, false, false, true],
         // Only a client with the cluster's secret may let a server in.
         "addMember" | "replaceMember" | "approveMember" | "inviteMember" | "inviteGroup"
         | "syncGroup" => [false; 4],

@@ -203,8 +203,12 @@ fn parse_config(text: &str) -> Result<Settings, Exit> {
 /// A restore needs the operator's copy, so an outdated one must not go unnoticed.
 fn compare_token_keys(settings: &Settings, given: Option<&Secrets>) -> Result<(), Exit> {
     let own = token_key::load(&settings.token_key).map_err(Exit::config)?;
-    // During a rotation, the copy has one of the server's two keys.
-    let is_in_use = |given: &Secrets| own.per_key().any(|it| it.token_key() == given.token_key());
+    // During a rotation, the copy may lack one of the server's two keys.
+    let is_in_use = |given: &Secrets| {
+        given
+            .per_key()
+            .all(|key| own.per_key().any(|it| it.token_key() == key.token_key()))
+    };
     if given.is_none_or(is_in_use) {
         return Ok(());
     }

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::base::time::TimeOfDay;
-use crate::wire::groups::EncodedConfig;
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -37,10 +36,7 @@ fn a_key_never_returns_however_it_was_removed() {
                 ChangeConflict::WithdrawnApiKey
             );
         }
-        let sent = EncodedConfig::new(&stored, ClusterTime::ZERO)
-            .parse()
-            .unwrap()
-            .0;
+        let sent = stored.without_own_settings();
         assert_eq!(sent.encode()[0], 3, "groups of all versions can read it");
     }
 }
