@@ -168,6 +168,7 @@ def rotates_the_token_key_and_never_overwrites_it(site: Site) -> None:
     new = one.execute("cat new.key")
     site.use_token_key(new)
     site.play()
+    site.client.execute("TENURE_API_KEY=@ci.key tenure lock deploy/a --endpoints one -- true")
     one.execute(rotate)
     new = one.execute("cat new.key")
     site.save_token_key(new)

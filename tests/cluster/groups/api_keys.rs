@@ -106,6 +106,11 @@ fn an_expired_key_is_named_and_works_again_when_it_is_extended() {
     });
     assert!(groups.operate(HOME, "user ls").0.contains("expired"));
     groups.follow_advice("sends an expired API key", "user extend-key");
+    let shortened = groups.try_operate(HOME, &format!("user extend-key {} --ttl 1h", key.trim()));
+    assert!(
+        text(&shortened.stderr).contains("would shorten"),
+        "{shortened:?}"
+    );
     let output = groups.run_with_key(&key, "lock b --zone shop -- true");
     assert!(
         output.status.success() && output.stderr.is_empty(),

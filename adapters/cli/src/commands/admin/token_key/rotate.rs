@@ -11,7 +11,7 @@ use crate::connect::http::{self, HttpRequest};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::print_line;
-use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
 use crate::output::suggested_commands::complete_commands_in_message;
 use std::path::Path;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::clock;
 use tenure_server::RotationStage::{self, Added, Dropped, Swapped, Unchanged};
-use tenure_server::bodies::StatusBody;
+use tenure_server::bodies::{StatusBody, UserBody, UsersBody};
 use tenure_server::{RootAccess, TokenKeyLocation, token_key};
 
 /// A server of any group.
@@ -70,6 +70,12 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
     rotation.advance(Swapped, &servers, timeout).await?;
     let users = http::get_from_any(&home, timeout, "/v1/users").await?;
     let mut obstacles = Vec::from_iter(locked_out_users_message(&users));
+    obstacles.extend(
+        read_body::<UsersBody>(&users)?
+            .users
+            .iter()
+            .filter_map(old_key_in_use_message),
+    );
     servers = fetch_servers(&home, timeout).await?;
     if !args.lose_locks {
         obstacles.extend(rotation.describe_old_tokens(&servers));
@@ -210,6 +216,19 @@ impl Rotation {
         let groups = servers.chunk_by(|one, next| one.group == next.group);
         Vec::from_iter(groups.filter_map(|group| group.iter().find_map(describe)))
     }
+}
+
+/// That a user has a new API key does not mean that its clients have it.
+fn old_key_in_use_message(user: &UserBody) -> Option<String> {
+    let used = user
+        .api_keys
+        .iter()
+        .filter(|it| it.remaining_ms > 0 && it.idle_ms.is_some());
+    let last = used.min_by_key(|it| it.idle_ms).filter(|it| it.old)?;
+    Some(format!(
+        "a client of {} last used an old API key: let it use a new one, or run `tenure user rm-key {}`",
+        user.user, last.hash
+    ))
 }
 
 impl Server {

@@ -2,9 +2,13 @@
 
 use crate::args::ServiceArgs;
 use crate::commands::admin::config_change::{print_config_change, send_config_change};
+use crate::connect::http;
+use crate::output::duration::format_duration;
 use crate::output::exit::Exit;
+use crate::output::response_reader::read_body;
 use std::time::Duration;
 use tenure_core::config::KeyHash;
+use tenure_server::bodies::UsersBody;
 
 /// Reads the ID of an API key. A whole key stands for its ID, and so never gets into an address.
 pub(super) fn parse_key_id(text: &str) -> Result<String, &'static str> {
@@ -22,6 +26,17 @@ pub(super) fn parse_key_id(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) async fn extend(id: &str, ttl: Duration, service: &ServiceArgs) -> Result<(), Exit> {
+    let users: UsersBody = read_body(&http::get(service, "/v1/users").await?)?;
+    let id = &id.to_ascii_lowercase();
+    let mut keys = users.users.iter().flat_map(|user| &user.api_keys);
+    let key = keys.find(|key| key.id.as_ref().is_some_and(|it| it.starts_with(id)));
+    if let Some(key) = key.filter(|it| Duration::from_millis(it.remaining_ms) > ttl) {
+        return Err(Exit::refused(format!(
+            "this would shorten the key, which has {} left: give a longer --ttl, or remove the key with `tenure user rm-key {}`",
+            format_duration(key.remaining_ms),
+            key.hash
+        )));
+    }
     let ttl = format!("{}ms", ttl.as_millis());
     change_key("PUT", id, vec![("ttl", &ttl)], service).await
 }
