@@ -36,6 +36,8 @@ fn blocks() -> Vec<String> {
     pages.retain(|page| page.extension().is_some_and(|kind| kind == "md"));
     // Its blocks are help texts, which mention the options by which examples are found.
     pages.retain(|page| !page.ends_with("reference/commands.md"));
+    // `groups/apply.rs` runs its examples.
+    pages.retain(|page| !page.ends_with("operate/apply.md"));
     pages.push(root().join("README.md"));
     let of_page = |page: PathBuf| -> Vec<String> {
         let text = fs::read_to_string(page).expect("it is text");
@@ -161,7 +163,9 @@ impl Shell {
                 [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
             let is_expected = match next {
                 "servers" => stdout.lines().any(|line| line == next), // `doctor` may find a slow disk
-                _ if next.starts_with("tenure: ") => errors.trim_end() == next,
+                _ if next.trim_start().starts_with("tenure: ") => {
+                    errors.trim_end() == next.trim_start()
+                }
                 _ if line.ends_with("; exit 3'") => output.status.code() == Some(3),
                 _ => output.status.success(),
             };

@@ -2,9 +2,9 @@
 //! starts, and `tenure member set` mends them.
 
 use serde_json::Value;
-use tenure_core::base::ids::{ClusterId, NodeId};
-use tenure_core::config::{Config, Member};
-use tenure_server::{ClusterSource, Server, Settings};
+use tenure_core::base::ids::{ClusterId, Incarnation, NodeId};
+use tenure_core::config::{Member, SharedConfig};
+use tenure_disk::{DirectoryOwner, Disk, DiskOptions};
 use tenure_tests::members::Members;
 
 const MEMBERS: [usize; 3] = [1, 2, 3];
@@ -30,16 +30,20 @@ fn mistyped(members: &Members, member: usize) -> Member {
 fn store(members: &Members, member: usize) {
     let file = members.config_file(member);
     std::fs::write(&file, members.listen_config(member)).expect("there is room");
-    let mut settings = Settings::load(&file).expect("it is valid");
     let all = MEMBERS.map(|member| mistyped(members, member));
-    let config = Config::new(ClusterId([7; 16]), NodeId::new(member as u64), all.into());
-    settings.origin = ClusterSource::Bootstrap(Some(Box::new(config.expect("it can be stored"))));
-    let own = &mut settings.member;
-    for address in [&mut own.peer, &mut own.client, &mut own.http] {
-        *address = format!("{}:0", members.peer(member).ip());
-    }
-    let started = tenure_rt::block_on(async { Server::start(&settings).await.map(drop) });
-    started.expect("there is a runtime").expect("it starts");
+    let genesis = SharedConfig::genesis(ClusterId([7; 16]), all.into()).expect("it can be stored");
+    let owner = DirectoryOwner {
+        cluster: genesis.cluster(),
+        node: NodeId::new(member as u64),
+    };
+    let identity = owner.identity(Incarnation::new(member as u64));
+    let formatted = Disk::format(
+        &members.data(member),
+        identity,
+        genesis.encode(),
+        &DiskOptions::default(),
+    );
+    formatted.expect("there is room");
 }
 
 /// The addresses of all members in the shared configuration.

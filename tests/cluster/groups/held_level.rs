@@ -98,7 +98,12 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
         groups.restart(server);
         groups.wait_until_ready(server);
     }
-    assert!(groups.operate(HOME, "history dev/1").0.contains("ann"));
+    assert!(
+        groups
+            .operate(HOME, "history dev/1 -o json")
+            .0
+            .contains("ann")
+    );
     groups.assert_refused_with("acquire a --zone lab --try", "held");
     groups.assert_lock_was_kept(holder);
 }

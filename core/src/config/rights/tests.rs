@@ -226,7 +226,7 @@ fn users_come_and_go() {
     assert_eq!(refused(&without, &disallow), ChangeConflict::NoSuchRule);
     let remove = Change::RemoveUser("ci".into());
     let without = changed(&shared, &remove);
-    assert_eq!(without.rights(), &Rights::default());
+    assert!(without.rights().rules().is_empty() && without.rights().keys().is_empty());
     assert_eq!(refused(&without, &remove), ChangeConflict::NoSuchUser);
     let nowhere = rule("ci", Verb::Lock, under("a"), Some(9));
     assert_eq!(
