@@ -45,6 +45,7 @@ fn check_exit_codes(list: &str, program: &Path, server: &Path) {
     let rows = Vec::from_iter(list.lines().filter(|row| !row.starts_with('#')));
     assert!(rows.len() > 40, "the list is whole");
     std::os::unix::fs::symlink(program, folder.path().join("tenure")).expect("there is room");
+    let unused = format!("{}:7601", private_address());
     for row in rows {
         let (code, line) = row.split_once(' ').expect("a code and a line");
         let output = Command::new("sh")
@@ -52,7 +53,7 @@ fn check_exit_codes(list: &str, program: &Path, server: &Path) {
             .current_dir(&folder)
             .env("HOME", folder.path())
             .env("TENURE_ENDPOINTS", members.client(1).to_string())
-            .env("UNUSED_ADDRESS", format!("{}:7601", private_address()))
+            .env("UNUSED_ADDRESS", &unused)
             .output()
             .expect("sh runs");
         assert_eq!(output.status.code(), code.parse().ok(), "{row}: {output:?}");
