@@ -321,11 +321,16 @@ test("a healthy cluster is not called incomplete before its events arrive, nor a
 
   await fresh.route(isStream, (route) => route.abort());
   await Promise.all([fresh.waitForRequest(/\/healthz$/), (await stream).abort()]);
-  // An answer without a majority lacks only the time after the server's last event.
+  // This server has its majority, so its next entry, at any moment, would complete even a stale answer.
+  await fresh.route((url) => url.pathname.startsWith("/v1/history") && url.searchParams.has("stale"), async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({ response, json: { ...(await response.json()), complete: false } });
+  });
   await show(`history?prefix=shop/&from=${grants.first.began}&to=${iso(Date.now() - 1)}`, fresh);
   await note.waitFor();
   await fresh.unroute(isStream);
   await note.waitFor({ state: "detached" });
+  await fresh.unrouteAll({ behavior: "ignoreErrors" });
   await context.close();
 });
 
