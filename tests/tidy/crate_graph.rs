@@ -34,6 +34,9 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
     ("tests/tidy", &[]),
 ];
 
+/// What only the tests of a folder may use besides. Those of the program write data that no server would.
+const ONLY_IN_TESTS: &[(&str, &str)] = &[("adapters/cli", "tenure-disk")];
+
 /// The crates that may know whether they run under the simulator.
 const SIMULATED: &[&str] = &["adapters/rt", "sim"];
 /// Programs as users write them, with the runtime that they have.
@@ -42,7 +45,10 @@ const EXAMPLES: &str = "adapters/client/examples";
 #[test]
 fn crates_name_only_what_the_arrows_allow() {
     let mut offences = Vec::new();
-    for (folder, manifest) in source::manifests() {
+    for (folder, mut manifest) in source::manifests() {
+        if let Some(toml::Value::Table(of_tests)) = manifest.get_mut("dev-dependencies") {
+            of_tests.retain(|name, _| !ONLY_IN_TESTS.contains(&(&*folder, name)));
+        }
         let entry = ALLOWED_DEPENDENCIES
             .iter()
             .find(|(known, _)| *known == folder);
