@@ -14,7 +14,7 @@ from .behind_proxies import NAMES, PAIRS
 from .one_url import hide_members
 from .rules import heavy, lengthy, native_only, needs
 
-NO_CLIENTS = {"gate", "serve", "token-key", "completion", "man"}
+NO_CLIENTS = {"gate", "serve", "setup", "api-key", "token-key", "completion", "man"}
 NEED_DIRECT_CONNECTION = ("doctor", "member invite", "member replace 1")
 
 
@@ -82,6 +82,10 @@ async def manage_cluster(admin: Shell) -> None:
     await admin.says("member ls", "voter")
     await admin.says("group ls", "home")
     await admin.run(f"snapshot save {admin.s.folder()}/backup")
+    file = admin.s.folder() / "cluster.toml"
+    file.write_text("[users.'c//d']\nallow = ['read applied']\n")
+    await admin.run(f"apply {file}")
+    await admin.says("export", "read applied")
 
 
 async def use_each_command(user: Shell) -> None:
