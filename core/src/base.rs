@@ -5,6 +5,7 @@ mod api_key;
 pub mod collections;
 pub mod feature_level;
 pub mod hash;
+pub mod hex;
 pub mod ids;
 pub mod limits;
 pub(crate) mod lock_name_pairs;

@@ -102,6 +102,7 @@ pub struct Node {
     authorities: Vec<String>,
     /// The agreed time at which the next API key expires.
     next_key_expiry: ClusterTime,
+    signed_keys: rights::SignedKeys,
     checked_sessions: CheckedSessions,
     /// What the replica has asked for in this step. Empty between steps.
     effects: Vec<Effect>,
@@ -289,6 +290,7 @@ impl Node {
             tokens: TokenAuthority::new(secrets),
             authorities: Vec::new(),
             next_key_expiry: ClusterTime::ZERO,
+            signed_keys: rights::SignedKeys::new(secrets),
             checked_sessions: CheckedSessions::default(),
             effects: Vec::new(),
             out: Vec::new(),

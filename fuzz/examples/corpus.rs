@@ -350,6 +350,10 @@ fn add_text_inputs() -> io::Result<()> {
         ("token_bound", &format!("17.{secret}.{secret}")),
         ("session", &format!("{half}.{secret}")),
         ("signature", &secret.repeat(2)),
+        (
+            "signed_key",
+            "tnr_715c1a55010203046b00000049915e0d7d4b402e3017d01029ba665f5f5f5f5f5f5f5f5f5f5f5f5f5f5f5f616e6e_20cd20cd20cd20cd20cd20cd20cd20cd",
+        ),
         ("invitation", &format!("tnr_{half}_{half}")),
     ];
     for (name, text) in texts {

@@ -4,9 +4,13 @@
 use crate::memory_limit;
 use bytes::Bytes;
 use std::fmt::Display;
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::limits::LOCK_PATTERN_BYTES_MAX;
+use tenure_core::base::time::TimeOfDay;
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText};
 use tenure_core::base::value_parsers::{self, Address, Invitation, ParsedDuration};
+use tenure_core::config::{Identity, Principal, Rights, SignedKey, Unauthenticated};
+use tenure_core::node::Secrets;
 use tenure_core::protocol::key::{Key, Value, format_pattern, parse_pattern};
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::EventId;
@@ -77,6 +81,23 @@ fn check_secret_texts(text: &str) {
     check_round_trip(text, SessionText::parse);
     check_round_trip(text, PublicKey::parse);
     check_round_trip(text, Signature::parse);
+    check_signed_key(text);
+}
+
+/// A signed key has one spelling, and no input has a signature of this token key.
+fn check_signed_key(text: &str) {
+    let Some(key) = SignedKey::parse(text) else {
+        return;
+    };
+    let Principal::Signed(proof) = Identity::of_api_key(text).principal else {
+        panic!("a signed key is taken for one");
+    };
+    assert!(text.contains(&(proof.to_hex() + &to_hex(key.name().as_bytes()) + "_")));
+    let signer = Secrets::new([1; 32]).key_signer();
+    assert_eq!(
+        signer.authenticate(&proof, &Rights::default(), TimeOfDay::ZERO),
+        Err(Unauthenticated::UnknownKey)
+    );
 }
 
 fn check_value_texts(text: &str) {

@@ -130,6 +130,8 @@ pub enum Scenario {
     Devices,
     /// As `Groups`, with claims and bookings that wait for pools during moves and an upgrade.
     GroupDevices,
+    /// As `Devices`, with users whose signed keys expire, and whose trust rules are replaced.
+    SignIn,
 }
 
 impl Scenario {
@@ -176,6 +178,7 @@ impl Scenario {
         ("election-timeouts", Self::ElectionTimeouts),
         ("devices", Self::Devices),
         ("group-devices", Self::GroupDevices),
+        ("sign-in", Self::SignIn),
     ];
 
     /// The scenario with this name.
@@ -430,6 +433,9 @@ pub struct Plan {
     /// The number of users that clients act as. With zero users they need no rights, like programs on the server's machine.
     #[serde(default)]
     pub users: usize,
+    /// Whether they sign in, instead of using stored keys.
+    #[serde(default)]
+    pub signs_in: bool,
     /// Whether there are several groups. Such a run takes from the plan only whether clients share environments or devices.
     #[serde(default)]
     pub groups: bool,
@@ -450,6 +456,7 @@ impl Plan {
             Scenario::Pools => return Self::with_pools(seed),
             Scenario::Devices => return Self::with_devices(seed),
             Scenario::GroupDevices => return Self::with_devices(seed).with_groups(),
+            Scenario::SignIn => return Self::with_sign_in(seed),
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::Environments => return Self::with_environments(seed),
             Scenario::History => return Self::with_history(seed),
@@ -594,6 +601,7 @@ impl Plan {
             wishes: Vec::new(),
             graphs: false,
             users: 0,
+            signs_in: false,
             groups: false,
             election_timeout_max: ElectionTimeout::default(),
         }

@@ -34,6 +34,9 @@ pub use boot::BootState;
 pub use handshake::{DataLoss, first_incarnation};
 pub use log_storage::{DiskDone, ScheduledDiskOp};
 
+/// The token key of the simulated cluster.
+pub const TOKEN_KEY: [u8; 32] = [7; 32];
+
 /// The id of the simulated cluster.
 pub const CLUSTER: ClusterId = ClusterId(*b"simulated world.");
 
@@ -284,7 +287,7 @@ impl Server {
             hangs_until: 0,
             round_at: 0,
             had_unsealed_tail: false,
-            token_key: [7; 32],
+            token_key: TOKEN_KEY,
         }
     }
 

@@ -24,6 +24,7 @@ mod reenter;
 mod renew;
 mod request_generation;
 mod request_timing;
+mod sign_in;
 mod tag_edits;
 mod taints;
 mod transfer;
@@ -279,6 +280,8 @@ pub struct Client {
     index: usize,
     /// The identity that the client proves to servers.
     principal: Principal,
+    /// The user by whose trust rule it signs in before each attempt.
+    signs_in_as: Option<String>,
     /// The name of its user. It is empty if the client needs no rights.
     user: Bytes,
     crashes: u64,
@@ -350,6 +353,7 @@ impl Client {
         Self {
             index,
             principal: Principal::Local,
+            signs_in_as: None,
             user: Bytes::new(),
             crashes: 0,
             dead_until: 0,

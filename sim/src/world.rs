@@ -147,7 +147,9 @@ impl World {
         let clients = (0..plan.load.clients)
             .map(|index| {
                 let (load, keys) = (Rc::clone(&load), Rc::clone(&keys));
-                Client::new(seed, index, plan.servers, load, keys).with_users(plan.users)
+                Client::new(seed, index, plan.servers, load, keys)
+                    .with_users(plan.users)
+                    .with_sign_in(plan.signs_in)
             })
             .collect();
         let wishes = plan.wishes.iter();

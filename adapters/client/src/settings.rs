@@ -14,8 +14,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use tenure_core::base::token::ApiKey;
 use tenure_core::base::value_parsers::trim_pasted_value;
-use tenure_rt::net::Dialer;
-use tenure_rt::tls::{AuthorityId, authority_in_api_key, is_key_for_tls};
+use tenure_rt::net::{Dialer, OnLoopback};
+use tenure_rt::tls::{
+    AuthorityId, Connector, authority_in_api_key, is_key_for_tls, read_trusted_authorities,
+};
 
 mod certificate;
 mod files;
@@ -181,7 +183,7 @@ impl Sources {
         };
         settings.routes.authorities = self.authorities();
         settings.routes.has_https_proxy =
-            routes::read_in_either_case("https_proxy", &self.variables).is_some();
+            tenure_rt::net::ForwardProxy::read_variable("https_proxy", &self.variables).is_some();
         settings.add(&self.arguments, self)?;
         settings.add(&variables, self)?;
         settings.add_zone(&variables);
@@ -304,6 +306,13 @@ impl ClientSettings {
         normalized(&self.addresses.urls)
     }
 
+    /// All addresses as their source has them, those for HTTP first.
+    pub fn written_addresses(&self) -> Vec<String> {
+        let Addresses { endpoints, urls } = &self.addresses;
+        let others = endpoints.iter().filter(|it| !urls.contains(it));
+        urls.iter().chain(others).cloned().collect()
+    }
+
     /// Where the addresses come from. `None` if no source has any.
     pub const fn addresses_origin(&self) -> Option<&Origin> {
         self.addresses_origin.as_ref()
@@ -343,6 +352,24 @@ impl ClientSettings {
             None if self.requires_tls() => Dialer::for_api_key(self.api_key()?)?.without_fallback(),
             None => Dialer::for_api_key(self.api_key()?)?,
         }))
+    }
+
+    /// The dialer for a client that has no API key by which to recognize the cluster. It requires a
+    /// certificate for `host` that `TENURE_CA`, or else the system, trusts.
+    ///
+    /// # Errors
+    ///
+    /// No trusted CA can be read.
+    pub fn dialer_for_sign_in(&self, host: &str) -> io::Result<Dialer> {
+        let pem = read_trusted_authorities(self.routes.authorities.as_deref())?;
+        let tls = Connector::for_external_host(host, &pem.unwrap_or_default());
+        // This handshake serves for proxies too, so no address needs a second one.
+        let routes = RouteSettings {
+            addresses: Vec::new(),
+            ..self.routes.clone()
+        };
+        let dialer = Dialer::with(tls.map_err(io::Error::other)?, OnLoopback::Tls);
+        Ok(dialer.or_routes(&routes.to_routes()))
     }
 
     /// Lets a dialer pass the proxies of these settings.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::config::{Config, KeyUsage, Principal, Rights, User};
+use tenure_core::config::{Config, KeySigner, KeyUsage, Principal, Rights, Unauthenticated, User};
 use tenure_rt::sync::watch;
 use tenure_rt::{clock, lock};
 
@@ -25,6 +25,7 @@ pub struct PublishedConfig {
     config: watch::Receiver<(Arc<Config>, Level)>,
     time_ns: Arc<AtomicU64>,
     key_usage: Arc<Mutex<KeyUsage>>,
+    key_signer: Arc<Mutex<Option<KeySigner>>>,
     max_level: Level,
     is_dev: bool,
 }
@@ -40,6 +41,7 @@ pub fn config_channel(config: Config) -> (Publisher, PublishedConfig) {
         config: publisher.config.subscribe(),
         time_ns: Arc::clone(&publisher.time_ns),
         key_usage: Arc::clone(&publisher.key_usage),
+        key_signer: Arc::default(),
         max_level: Level::LATEST,
         is_dev: false,
     };
@@ -97,6 +99,9 @@ impl PublishedConfig {
     /// Notes a request of this client. Returns the time that its API key has left, if that expires soon.
     pub fn record_key_use(&self, principal: Principal) -> Option<Duration> {
         let config = self.current();
+        if let Principal::Signed(proof) = principal {
+            return proof.time_left_if_expiring(config.shared().rights(), clock::time_of_day());
+        }
         let key = config.shared().rights().api_key_of(principal)?;
         lock(&self.key_usage).record(key, clock::time_of_day());
         let now = self.agreed_time();
@@ -133,8 +138,32 @@ impl PublishedConfig {
     ) -> bool {
         let config = self.current();
         let rights = config.shared().rights();
-        let user = rights.authenticate(principal, self.agreed_time());
+        let user = self.authenticate(rights, principal, self.agreed_time());
         user.is_ok_and(|user| is_allowed(rights, user))
+    }
+
+    /// Sets what checks signed keys. Until then, only the node accepts them.
+    pub fn set_key_signer(&self, signer: KeySigner) {
+        *lock(&self.key_signer) = Some(signer);
+    }
+
+    /// [`Rights::authenticate`], also for signed keys.
+    ///
+    /// # Errors
+    ///
+    /// The client is no user.
+    pub fn authenticate<'a>(
+        &self,
+        rights: &'a Rights,
+        principal: Principal,
+        now: ClusterTime,
+    ) -> Result<User<'a>, Unauthenticated> {
+        if let Principal::Signed(proof) = &principal
+            && let Some(signer) = &*lock(&self.key_signer)
+        {
+            return signer.authenticate(proof, rights, clock::time_of_day());
+        }
+        rights.authenticate(principal, now)
     }
 
     /// The latest agreed time that this server has heard.

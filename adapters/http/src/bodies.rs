@@ -1,6 +1,8 @@
 //! The bodies of answers that the command line reads, from servers of any version.
 
 pub use crate::handlers::cluster::{ClusterBody, NodeBody};
+pub use crate::handlers::config::login::{LoginBody, ProviderBody, ProvidersBody, SignedKeyBody};
+pub use crate::handlers::config::trust_rules::TrustRuleBody;
 pub use crate::handlers::config::{ConfigBody, MemberBody, NextBody, ZoneBody, ZoneSettingsBody};
 pub use crate::handlers::lock_bodies::{HolderBody, LockBody, LocksBody};
 pub use crate::handlers::server_status::{ServerBody, StatusBody};

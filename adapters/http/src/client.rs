@@ -22,6 +22,7 @@ use tenure_rt::spawn;
 
 pub mod groups;
 pub mod persistent;
+pub mod url;
 
 /// The type of a backup, and of the messages between groups.
 pub(crate) const BINARY: &str = "application/octet-stream";
@@ -77,7 +78,7 @@ impl HttpRequest<'_> {
         HttpRequest { path, ..*self }.build_form_request(host)
     }
 
-    fn build_form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
+    pub(crate) fn build_form_request(&self, host: &str) -> io::Result<Request<Full<Bytes>>> {
         let pairs = self.form.iter();
         let pairs = pairs.map(|(name, value)| format!("{name}={}", percent_encode(value)));
         let body = pairs.collect::<Vec<_>>().join("&");
@@ -232,7 +233,7 @@ async fn connect_first_reachable<'a>(
 }
 
 /// A dial is deeply nested. Inside a handler, its type would exceed the compiler's recursion limit.
-fn erase_type<'a, T>(
+pub(crate) fn erase_type<'a, T>(
     dial: impl Future<Output = T> + Send + 'a,
 ) -> Pin<Box<dyn Future<Output = T> + Send + 'a>> {
     Box::pin(dial)
@@ -320,7 +321,10 @@ impl Download {
             .await
     }
 
-    async fn start_on_stream(stream: Stream, request: Request<Full<Bytes>>) -> io::Result<Self> {
+    pub(crate) async fn start_on_stream(
+        stream: Stream,
+        request: Request<Full<Bytes>>,
+    ) -> io::Result<Self> {
         Self::start_with(&mut handshake(stream).await?, request).await
     }
 
@@ -361,10 +365,14 @@ impl Download {
     ///
     /// The body is cut off, or too long.
     pub async fn read_to_end(&mut self) -> io::Result<Vec<u8>> {
+        self.read_at_most(ANSWER_BYTES_MAX).await
+    }
+
+    pub(crate) async fn read_at_most(&mut self, bytes_max: usize) -> io::Result<Vec<u8>> {
         let mut body = Vec::new();
         while let Some(piece) = self.next_chunk().await? {
             body.extend_from_slice(&piece);
-            if body.len() > ANSWER_BYTES_MAX {
+            if body.len() > bytes_max {
                 return Err(io::Error::other("the answer is too long"));
             }
         }

@@ -14,6 +14,7 @@ use crate::request::trace_id::TraceIdGenerator;
 use crate::response::dry_run;
 use crate::response::memory_limit::{Reader, ResponseMemoryLimit};
 use crate::response::problem::Problem;
+use crate::sign_in::SignInState;
 use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
 use crate::state::last_backup::LastBackup;
@@ -87,6 +88,7 @@ pub(crate) struct AppState {
     pub(crate) keyring: SharedKeyring,
     /// The certificates that an operator provided.
     pub(crate) operator_certs: OperatorCerts,
+    pub(crate) sign_in: SignInState,
     pub(crate) snapshot_path: SnapshotPath,
     pub(crate) last_backup: LastBackup,
     /// `None` if this server's history can't be opened.
@@ -283,7 +285,9 @@ impl Context {
     pub(crate) fn effective_identity(&self) -> Identity {
         Identity {
             principal: self.principal(),
-            on_behalf_of: parse_on_behalf_of(self.headers()).filter(|_| !self.is_internal),
+            on_behalf_of: parse_on_behalf_of(self.headers())
+                .or_else(|| self.head.signed_name.clone())
+                .filter(|_| !self.is_internal),
         }
     }
 

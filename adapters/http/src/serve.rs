@@ -8,6 +8,8 @@ use crate::metrics::HttpMetrics;
 use crate::request::trace_id::TraceIdGenerator;
 use crate::response::memory_limit::ResponseMemoryLimit;
 use crate::serve::connection::{IDLE_TIMEOUT, connection_builder, serve_connection};
+use crate::sign_in::SignInState;
+use crate::sign_in::issuer_client::IssuerSettings;
 use crate::state::any_of_rotation::RoundRobin;
 use crate::state::event_cache::EventPageCache;
 use crate::state::last_backup::LastBackup;
@@ -109,6 +111,8 @@ pub struct HttpServerConfig {
     pub dialer: Dialer,
     /// The certificates that an operator provided.
     pub operator_certs: OperatorCerts,
+    /// How to reach identity providers.
+    pub issuers: Vec<IssuerSettings>,
     /// The metrics for `/metrics`.
     pub registry: Registry,
     /// Finds the snapshots for backups.
@@ -148,6 +152,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         dialer: served.dialer,
         keyring: served.keyring,
         operator_certs: served.operator_certs,
+        sign_in: SignInState::new(served.issuers),
         snapshot_path: served.snapshot_path,
         last_backup: served.last_backup,
         history: served.history,
@@ -180,7 +185,10 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
 }
 
 async fn run_group_links(state: Arc<AppState>, on_superseded: oneshot::Sender<Superseded>) {
-    drop(on_superseded.send(groups::run(&*state).await));
+    select! { biased;
+        superseded = groups::run(&*state) => drop(on_superseded.send(superseded)),
+        never = groups::learn_group_levels(&*state) => match never {},
+    }
 }
 
 async fn accept_connections(

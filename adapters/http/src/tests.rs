@@ -40,6 +40,7 @@ mod routes_page;
 mod schemas;
 mod sessions;
 mod sharing;
+mod sign_in;
 mod sockets;
 mod test_server;
 mod tls;

@@ -4,7 +4,6 @@
 //! The files are plain ES modules with Preact and `htm`, so there is no build step. Names are
 //! inserted as text, never as markup.
 
-use crate::hex::to_hex;
 use crate::request::head::check_size_and_path;
 use crate::response::json_document::response_with_headers;
 use crate::response::problem::{HandlerResult, Problem};
@@ -16,6 +15,7 @@ use http::header::{
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use sha2::{Digest as _, Sha256};
+use tenure_core::base::hex::to_hex;
 
 /// Clients choose the names of locks and holders. If such a name ever became markup, this policy
 /// would keep it from running scripts, loading files or sending data.
@@ -82,6 +82,8 @@ const FILES: &[Asset] = files![
     "memory.js"
     "parts.js"
     "sessions.js"
+    "sign-in/redirect.js"
+    "sign-in/sign-in.js"
     "stream.js"
     "style.css"
     "theme.js"

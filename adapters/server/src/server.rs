@@ -148,6 +148,7 @@ impl Server {
             keyring,
             dialer: security.dialer(),
             operator_certs: listening.operator_certs.clone(),
+            issuers: settings.issuers.clone(),
             registry,
             snapshot_path: snapshot_path_resolver(settings.data.clone()),
             last_backup: last_backup_file::open(&settings.data),

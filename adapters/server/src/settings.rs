@@ -25,9 +25,11 @@ use tenure_core::base::value_parsers::{
     self, Address, PathError, check_no_shell_syntax, trim_pasted_value,
 };
 use tenure_core::config::{Config, Member};
+use tenure_http::IssuerSettings;
 
 mod certificate_host_names;
 mod cluster_source;
+mod issuers;
 mod listen_setting;
 mod own_address;
 mod token_key_location;
@@ -104,6 +106,8 @@ pub struct Settings {
     pub max_level: Level,
     /// Where this server posts its readiness.
     pub webhook: Option<Webhook>,
+    /// How to reach identity providers, where the defaults do not fit.
+    pub issuers: Vec<IssuerSettings>,
 }
 
 /// The fields of the file. All others are errors.
@@ -124,6 +128,8 @@ struct SettingsFile {
     listen: Option<ListedMember>,
     join: Option<JoinFile>,
     notify: Option<webhook::WebhookFile>,
+    #[serde(default)]
+    issuer: Vec<IssuerSettings>,
 }
 
 #[derive(Deserialize)]
@@ -196,6 +202,7 @@ impl Settings {
             is_dev: false,
             max_level: Level::LATEST,
             webhook: None,
+            issuers: Vec::new(),
         }
     }
 
@@ -417,6 +424,7 @@ impl SettingsFile {
         }
         let webhook = self.notify.as_ref().map(|notify| notify.to_webhook(folder));
         settings.webhook = webhook.transpose()?;
+        settings.issuers = issuers::resolve(&self.issuer, folder)?;
         Ok(settings)
     }
 

@@ -376,7 +376,7 @@ impl NativeConnection {
     /// Notes the use of the API key, and warns the client if it expires soon. `last` limits how often.
     fn record_key_use(&self, last: &mut Option<(Principal, HostTime)>) {
         let principal = lock(&self.connection).principal();
-        if !matches!(principal, Principal::Key(_)) {
+        if !principal.is_api_key() {
             return;
         }
         let now = clock::now();

@@ -25,10 +25,10 @@ pub const ZONE_NAME_BYTES_MAX: usize = 64;
 /// them on the node's thread. The most rules and API keys fit together if users and locks have names
 /// of usual length; otherwise the change is refused.
 pub const CONFIG_CONTENT_BYTES_MAX: usize = 1 << 20;
-/// Bytes of the whole shared configuration. Beside its content it has 64 KiB for its history and for
+/// Bytes of the whole shared configuration. Beside its content it has 128 KiB for its history and for
 /// leaving members, the warning time and revision of each API key, and the withdrawn keys.
 pub const CONFIG_BYTES_MAX: usize =
-    CONFIG_CONTENT_BYTES_MAX + (64 << 10) + 12 * API_KEYS_MAX + 8 * WITHDRAWN_KEYS_MAX;
+    CONFIG_CONTENT_BYTES_MAX + (128 << 10) + 12 * API_KEYS_MAX + 8 * WITHDRAWN_KEYS_MAX;
 /// How long a server may know of a newer configuration without getting it, before it refuses
 /// clients.
 pub const CONFIG_TIMEOUT: Duration = Duration::from_secs(1);
@@ -37,6 +37,12 @@ pub const CONFIG_HISTORY_MAX: usize = 64;
 /// How often a server tries a change of the configuration while other changes come first.
 pub const CHANGE_TRIES: usize = 16;
 
+/// Trust rules. A sign-in reads them all.
+pub const TRUST_RULES_MAX: usize = 64;
+/// Bytes of an encoded trust rule.
+pub const TRUST_RULE_BYTES_MAX: usize = 1 << 10;
+/// The longest life of a signed key, which cannot be withdrawn alone.
+pub const SIGNED_KEY_MS_MAX: u64 = 7 * 24 * 3_600_000;
 /// Access rules for users.
 pub const RULES_MAX: usize = 8192;
 /// API keys of all users together.

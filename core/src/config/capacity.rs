@@ -2,7 +2,9 @@
 
 use super::{ChangeConflict, SharedConfig, codec};
 use crate::base::feature_level::Level;
-use crate::base::limits::{API_KEYS_MAX, CONFIG_CONTENT_BYTES_MAX, RULES_MAX, ZONES_MAX};
+use crate::base::limits::{
+    API_KEYS_MAX, CONFIG_CONTENT_BYTES_MAX, RULES_MAX, TRUST_RULES_MAX, ZONES_MAX,
+};
 use crate::base::time::ClusterTime;
 
 /// A bound of the configuration, and how much of it is used.
@@ -19,7 +21,7 @@ pub struct ConfigBound {
 
 impl SharedConfig {
     /// The bounds in a cluster of this level.
-    pub fn bounds_at(&self, level: Level) -> [ConfigBound; 4] {
+    pub fn bounds_at(&self, level: Level) -> [ConfigBound; 5] {
         let by_level = |since_level_6, before| {
             if level >= Level::VERSION_0_5 {
                 since_level_6
@@ -52,6 +54,12 @@ impl SharedConfig {
                 max: by_level(CONFIG_CONTENT_BYTES_MAX, 192 << 10),
                 conflict: ChangeConflict::Full,
             },
+            ConfigBound {
+                name: "trust_rules",
+                used: self.rights.trust_rules().len(),
+                max: TRUST_RULES_MAX,
+                conflict: ChangeConflict::TrustRules,
+            },
         ]
     }
 
@@ -65,7 +73,9 @@ impl SharedConfig {
 
     /// Whether a group below level 6 can copy the users and zones.
     pub(crate) fn is_copyable_below_level_6(&self) -> bool {
-        !self.rights.has_revised_key() && self.check_bounds(Level::VERSION_0_4).is_ok()
+        !self.rights.has_revised_key()
+            && self.rights.trust_rules().is_empty()
+            && self.check_bounds(Level::VERSION_0_4).is_ok()
     }
 
     /// Checks the bounds after a change. Expired keys remain only so that their users learn of the expiry,

@@ -2,12 +2,14 @@
 
 use super::{
     Access, ConfigVersion, ElectionTimeout, Enforcement, GroupChange, KeyHash, Member, Membership,
-    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, Verb, Zone,
+    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, TrustRule, TrustRuleId,
+    Verb, Zone,
 };
 use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, Fence, NodeId, Slot};
 use crate::base::limits::{CONFIG_HISTORY_MAX, INVITES_MAX, ZONES_MAX};
 use crate::base::time::ClusterTime;
+use alloc::boxed::Box;
 use alloc::string::String;
 use core::num::NonZeroU32;
 use core::time::Duration;
@@ -153,6 +155,10 @@ pub enum Change {
         /// SHA-256 of the key.
         hash: KeyHash,
     },
+    /// Add a trust rule, or replace the one with its ID.
+    Trust(Box<TrustRule>),
+    /// Remove a trust rule, and with it its signed keys.
+    Untrust(TrustRuleId),
 }
 
 impl Change {
@@ -171,6 +177,8 @@ impl Change {
             | Self::ApiKey { .. }
             | Self::SetApiKey { .. }
             | Self::RemoveApiKey { .. }
+            | Self::Trust(_)
+            | Self::Untrust(_)
             | Self::Allow(_)
             | Self::Disallow(_)
             | Self::RemoveUser(_) => true,
@@ -201,7 +209,11 @@ impl Change {
     pub(crate) fn needs_level_6(&self) -> bool {
         matches!(
             self,
-            Self::Tunnel(_) | Self::SetApiKey { .. } | Self::RemoveApiKey { .. }
+            Self::Tunnel(_)
+                | Self::SetApiKey { .. }
+                | Self::RemoveApiKey { .. }
+                | Self::Trust(_)
+                | Self::Untrust(_)
         ) || matches!(self, Self::Group(change) if change.required_level() == Level::VERSION_0_5)
     }
 
@@ -379,6 +391,16 @@ pub enum ChangeConflict {
     /// The API key is unknown, or belongs to another user.
     #[error("this API key does not belong to this user: see `tenure user ls`")]
     ForeignApiKey,
+    /// The cluster has the maximum number of trust rules.
+    #[error(
+        "the cluster has the maximum number of trust rules: remove some, or match a wider claim such as a group"
+    )]
+    TrustRules,
+    /// Two people could get one name.
+    #[error(
+        "all trust rules of a user must have one issuer and one name claim: use another user, or remove its rules first"
+    )]
+    OtherIssuer,
 }
 
 impl SharedConfig {
@@ -600,6 +622,8 @@ impl SharedConfig {
                     .set_api_key(user, *hash, stamp, expiry(ttl_ms))?;
             }
             Change::RemoveApiKey { user, hash } => self.rights.withdraw_api_key(user, *hash)?,
+            Change::Trust(rule) => self.rights.set_trust_rule(rule)?,
+            Change::Untrust(id) => self.rights.remove_trust_rule(*id)?,
             Change::Allow(rule) => self.add_access_rule(rule)?,
             Change::Disallow(rule) => self.rights.remove_rule(rule)?,
             Change::RemoveUser(user) => self.rights.remove_user(user)?,

@@ -51,6 +51,8 @@ impl Change {
             Self::ApiKey { user, .. } => format!("add an API key of user {user}"),
             Self::SetApiKey { user, .. } => format!("add or extend an API key of user {user}"),
             Self::RemoveApiKey { user, .. } => format!("remove an API key of user {user}"),
+            Self::Trust(rule) => format!("set trust rule {} of user {}", rule.id, rule.user),
+            Self::Untrust(id) => format!("remove trust rule {id}"),
             Self::Allow(rule) => format!("give user {} a permission", rule.user),
             Self::Disallow(rule) => format!("remove a permission of user {}", rule.user),
             Self::RemoveUser(user) => format!("remove user {user}"),

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory  extension
-//!           removed-zones  key-warnings  frozen-until  election-timeout  tunnel  key-revisions  withdrawn-keys
+//!           removed-zones  key-warnings  frozen-until  election-timeout  tunnel  key-revisions  withdrawn-keys  trust-rules
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -16,7 +16,7 @@
 //! its extension, version 8 with the freeze, and version 9 with the election timeout. The hash of
 //! a configuration covers the body. If there are restrictions or rights, it also covers `closed` and
 //! `rates`. It covers the rights, the used invitations, the directory, its extension, the removed zones,
-//! the freeze and the tunnel, if there are any, and a retention or election timeout that is not the default.
+//! the freeze, the tunnel and the trust rules, if there are any, and a retention or election timeout that is not the default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
@@ -55,7 +55,7 @@ const VERSION_GROUPS: u8 = 6;
 const VERSION_EXTENSION: u8 = 7;
 /// The version without the election timeout.
 const VERSION_FREEZE: u8 = 8;
-/// The version without the tunnel, the revisions of API keys, and withdrawn keys.
+/// The version without the tunnel, the revisions of API keys, withdrawn keys and trust rules.
 const VERSION_TIMEOUT: u8 = 9;
 const VERSION: u8 = 10;
 
@@ -130,6 +130,7 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
         body.extend(serialize(&shared.election_timeout));
     }
     body.extend(shared.tunnel.iter().flat_map(serialize));
+    body.extend(shared.rights.trust_rules().iter().flat_map(serialize));
     body
 }
 
@@ -172,8 +173,8 @@ fn decode_since<'a, T: Default + Deserialize<'a>>(
     }
 }
 
-/// Decodes which API keys were extended or withdrawn, and returns the rest.
-fn decode_key_history<'a>(
+/// Decodes which API keys were extended or withdrawn, and the trust rules. Returns the rest.
+fn decode_later_rights<'a>(
     rights: &mut Rights,
     version: u8,
     bytes: &'a [u8],
@@ -182,6 +183,8 @@ fn decode_key_history<'a>(
     rights.set_key_revisions(&revisions);
     let (withdrawn, rest) = decode_since(VERSION, version, rest)?;
     rights.set_withdrawn_keys(withdrawn);
+    let (trust_rules, rest) = decode_since(VERSION, version, rest)?;
+    rights.set_trust_rules(trust_rules);
     Ok(rest)
 }
 
@@ -238,6 +241,7 @@ impl SharedConfig {
             bytes.extend(serialize(&self.tunnel));
             bytes.extend(serialize(&self.rights.key_revisions()));
             bytes.extend(serialize(&self.rights.withdrawn_keys()));
+            bytes.extend(serialize(&self.rights.trust_rules()));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -273,7 +277,7 @@ impl SharedConfig {
         let (frozen_until, rest) = decode_since(VERSION_FREEZE, found, rest)?;
         let (election_timeout, rest) = decode_since(VERSION_TIMEOUT, found, rest)?;
         let (tunnel, rest) = decode_since(VERSION, found, rest)?;
-        let rest = decode_key_history(&mut rights, found, rest)?;
+        let rest = decode_later_rights(&mut rights, found, rest)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
         }
@@ -323,6 +327,7 @@ impl SharedConfig {
         let mut made = self.history.iter().map(|past| &past.change);
         if self.tunnel.is_some()
             || self.rights.has_revised_key()
+            || !self.rights.trust_rules().is_empty()
             || !self.rights.withdrawn_keys().is_empty()
             || made.clone().any(Change::needs_level_6)
         {
@@ -463,6 +468,7 @@ impl Change {
             }
             Self::SetApiKey { user, .. } | Self::RemoveApiKey { user, .. } => check_user_name(user),
             Self::Allow(rule) | Self::Disallow(rule) => rule.check(),
+            Self::Trust(rule) => rule.check(),
             Self::Retention(retention) => retention.check(),
             Self::ElectionTimeout(timeout) => timeout.check(),
             Self::Group(change) => change.check(),
@@ -476,6 +482,7 @@ impl Change {
             | Self::Rate { .. }
             | Self::Enforce(_)
             | Self::Tunnel(_)
+            | Self::Untrust(_)
             | Self::RemoveUser(_) => Ok(()), // the log refuses unknown names
             Self::Epoch(_) => Err("only a stop-sign can begin an epoch"),
         }

@@ -7,7 +7,8 @@
 use super::{ChangeConflict, codec};
 use crate::base::ids::ZoneId;
 use crate::base::limits::{
-    API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX, WITHDRAWN_KEYS_MAX,
+    API_KEYS_MAX, LOCK_PATTERN_BYTES_MAX, PRINCIPAL_BYTES_MAX, RULES_MAX, TRUST_RULES_MAX,
+    WITHDRAWN_KEYS_MAX,
 };
 use crate::base::lock_name_pairs::{
     PATH_START, QUEUE_NAME, RawPair, escaped_path_prefix, is_prefix_key_under,
@@ -28,6 +29,9 @@ mod permission_hint;
 mod permitted_locks;
 mod principal;
 mod rule_lookup;
+mod signed_key;
+mod token_claims;
+mod trust_rules;
 mod user_quota;
 
 pub use api_key_expiry::key_expiry_warning;
@@ -38,6 +42,9 @@ pub(crate) use on_behalf_of::delegating_service_of;
 pub(crate) use permission_hint::grant_command_hint;
 pub use permitted_locks::{OwnedPermittedLocks, PermittedLocks};
 pub use principal::{KeyHash, Principal, Unauthenticated, User};
+pub use signed_key::{KeySigner, SignedKey, SignedProof};
+pub use token_claims::TokenClaims;
+pub use trust_rules::{ClaimCondition, TrustRule, TrustRuleId};
 pub use user_quota::UserQuota;
 pub(crate) use user_quota::UserQuotaRules;
 
@@ -297,6 +304,9 @@ pub struct Rights {
     /// Stored apart, and not hashed.
     #[serde(skip)]
     withdrawn_keys: Bytes,
+    /// Stored and hashed apart.
+    #[serde(skip)]
+    trust_rules: Vec<TrustRule>,
 }
 
 /// Checks the name of a user that an API key or a certificate proves.
@@ -378,25 +388,28 @@ impl Rights {
         self.rules.retain(|it| it.right.zone.iter().all(&is_kept));
     }
 
-    /// Removes a user's API keys, and the rules for exactly this name, with or without `+*`.
+    /// Removes a user's API keys and trust rules, and the rules for exactly this name, with or without `+*`.
     pub(super) fn remove_user(&mut self, user: &str) -> Result<(), ChangeConflict> {
-        let before = self.rules.len() + self.keys.len();
+        let before = self.rules.len() + self.keys.len() + self.trust_rules.len();
         self.rules
             .retain(|rule| rule.user != user && rule.delegating_service() != Some(user));
         self.keys.retain(|key| key.user != user);
-        let has_changed = self.rules.len() + self.keys.len() < before;
+        self.trust_rules.retain(|rule| rule.user != user);
+        let has_changed = self.rules.len() + self.keys.len() + self.trust_rules.len() < before;
         has_changed.then_some(()).ok_or(ChangeConflict::NoSuchUser)
     }
 
     /// Checks whether these rights are valid. `is_zone` tells which zones exist.
     pub(super) fn check(&self, is_zone: impl Fn(ZoneId) -> bool) -> Result<(), &'static str> {
         if self.rules.len() > RULES_MAX
+            || self.trust_rules.len() > TRUST_RULES_MAX
             || self.keys.len() > API_KEYS_MAX
             || self.withdrawn_keys().len() > WITHDRAWN_KEYS_MAX
         {
             return Err("there are too many rules or API keys");
         }
         self.rules.iter().try_for_each(Rule::check)?;
+        self.trust_rules.iter().try_for_each(TrustRule::check)?;
         self.keys
             .iter()
             .try_for_each(|key| check_user_name(&key.user))?;

@@ -1,16 +1,19 @@
 //! Refuses a change that a group below level 6 could not copy. That group would miss all later changes,
 //! among them the removal of a user.
 //!
-//! Only the first such change asks the groups. A level never falls, and a new group has that of home.
+//! A level never falls, so each server of home asks a group only until it has seen level 6 there. A new group
+//! has the level of home.
 
 use super::supersession::inquire;
-use super::{GroupError, Network};
+use super::sync::CHECK_INTERVAL;
+use super::{GroupError, Network, OwnNode};
 use crate::base::feature_level::Level;
 use crate::base::ids::Slot;
 use crate::base::time::ClusterTime;
 use crate::config::{Change, SharedConfig};
 use alloc::format;
 use alloc::string::ToString as _;
+use core::convert::Infallible;
 
 /// Checks a change that is to follow `shared` at the agreed time `now`, in a group with this `level`.
 pub async fn check_groups_can_copy(
@@ -38,19 +41,38 @@ pub async fn check_groups_have_level_6(
     shared: &SharedConfig,
 ) -> Result<(), GroupError> {
     let directory = shared.directory();
+    let mut result = Ok(());
     for (id, group) in directory.groups() {
-        if !directory.is_running(*id) {
+        if !directory.is_running(*id)
+            || network.with_state(|it| it.clusters_at_level_6.contains(&group.cluster()))
+        {
             continue;
         }
         let reason = match inquire(network, shared, *id).await {
-            Ok(answer) if answer.level >= Level::VERSION_0_5.get() => continue,
+            Ok(answer) if answer.level >= Level::VERSION_0_5.get() => {
+                network.with_state(|it| it.clusters_at_level_6.insert(answer.cluster));
+                continue;
+            }
             Ok(answer) => format!("it has level {}", answer.level),
             Err(error) => error.to_string(),
         };
-        return Err(GroupError::Refused(format!(
+        result = result.and(Err(GroupError::Refused(format!(
             "this needs level 6 in all groups: start or upgrade group {} ({reason})",
             group.name()
-        )));
+        ))));
     }
-    Ok(())
+    result
+}
+
+/// Asks the groups while they run, so that a later outage of one blocks no change.
+pub async fn learn_group_levels(node: &impl OwnNode) -> Infallible {
+    loop {
+        let config = node.config();
+        let shared = config.shared();
+        let is_needed = shared.directory().is_home() && shared.directory().is_upgraded();
+        match is_needed && check_groups_have_level_6(node, shared).await.is_err() {
+            true => node.sleep(CHECK_INTERVAL).await,
+            false => node.wait_for_change(shared.version().change).await,
+        }
+    }
 }

@@ -79,8 +79,16 @@ pub async fn answer(node: &impl OwnNode, request: GroupRequest) -> Result<GroupR
             Ok(GroupReply::FenceIfEmpty(fence))
         }
         GroupMessage::KeyUsage => Ok(GroupReply::KeyUsage(node.key_usage())),
+        GroupMessage::WithdrawnKeys => withdrawn_keys(node).await,
         GroupMessage::Snapshot(_) | GroupMessage::History(..) => Err(no_snapshot()),
     }
+}
+
+async fn withdrawn_keys(node: &impl OwnNode) -> Result<GroupReply, GroupError> {
+    let shared = read_config(node).await?.0;
+    Ok(GroupReply::WithdrawnKeys(
+        shared.rights().withdrawn_keys().to_vec(),
+    ))
 }
 
 fn no_snapshot() -> GroupError {

@@ -2,6 +2,7 @@
 
 use super::Network;
 use super::restorer::{check_restored_home, register_restored_group, restore_home};
+use crate::base::feature_level::Level;
 use crate::config::{ConfigAt, HomeRestore, ServerGroup, SharedConfig};
 use crate::machine::Machine;
 use alloc::format;
@@ -20,6 +21,7 @@ pub struct RestoreAttempt {
     join: Vec<String>,
     is_alone: bool,
     home: HomeRestore,
+    max_level: Level,
 }
 
 impl RestoreAttempt {
@@ -30,7 +32,15 @@ impl RestoreAttempt {
             backup,
             join: join.to_vec(),
             is_alone,
+            max_level: Level::LATEST,
         }
+    }
+
+    /// Takes the operator's `--max-level`.
+    #[must_use]
+    pub const fn with_max_level(mut self, level: Level) -> Self {
+        self.max_level = level;
+        self
     }
 
     /// The groups for which a restore of home waits.
@@ -58,7 +68,7 @@ impl RestoreAttempt {
             )).into());
         }
         if directory.is_home() {
-            let shared = restore_home(network, &mut self.home, &self.join).await;
+            let shared = restore_home(network, &mut self.home, &self.join, self.max_level).await;
             let state = build(Some(shared.map_err(RestoreRefusal)?))?;
             check_restored_home(&self.home, state.shared_config()).map_err(RestoreRefusal)?;
             return Ok(state);
@@ -69,7 +79,9 @@ impl RestoreAttempt {
         }
         // Home must not record a cluster that then fails to start.
         let state = build(Some(self.backup.0.for_restored_group(genesis.cluster())))?;
-        let registered = register_restored_group(network, &self.backup, genesis, &self.join).await;
+        let registered =
+            register_restored_group(network, &self.backup, genesis, &self.join, self.max_level)
+                .await;
         registered.map_err(RestoreRefusal)?;
         Ok(state)
     }

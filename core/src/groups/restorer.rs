@@ -5,12 +5,13 @@ use super::link::{Link, http_addresses};
 use super::own_node::{busy, read_config, try_change};
 use super::stopped::{require_no_answer, require_stopped};
 use super::{GroupError, Network, OwnNode};
+use crate::base::feature_level::Level;
 use crate::base::ids::{ClusterId, ServerGroupId};
 use crate::base::limits::CHANGE_TRIES;
 use crate::config::{
     ConfigAt, GroupChange, HOME_NAME, HomeRestore, HomeRestoreError, Member, SharedConfig,
 };
-use crate::wire::groups::{EncodedConfig, GroupMessage};
+use crate::wire::groups::{EncodedConfig, GroupMessage, GroupReply};
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec;
@@ -37,11 +38,12 @@ async fn fetch_config(
 }
 
 /// Waits until every other group has told what it knows, and returns the configuration for the restored
-/// home. `join` has a server of each group that runs.
+/// home. `join` has a server of each group that runs, and `level` is the highest of this one.
 pub(super) async fn restore_home(
     network: &impl Network,
     restore: &mut HomeRestore,
     join: &[String],
+    level: Level,
 ) -> Result<SharedConfig, String> {
     let mut unanswered = join.to_vec();
     loop {
@@ -52,7 +54,12 @@ pub(super) async fn restore_home(
             continue;
         }
         match restore.finish() {
-            Ok(shared) => return require_all_stopped(network, restore).await.map(|()| shared),
+            Ok(mut shared) => {
+                if level >= Level::VERSION_0_5 {
+                    add_withdrawn_keys(network, &mut shared).await;
+                }
+                return require_all_stopped(network, restore).await.map(|()| shared);
+            }
             // If no group is silent, an answer has named more groups, and those are asked at once.
             Err(HomeRestoreError::Unanswered) => {
                 if let Some(reason) = silent_group {
@@ -64,6 +71,26 @@ pub(super) async fn restore_home(
             ),
             Err(HomeRestoreError::AbandonedBackup(zone)) => return Err(format!(
                 "the other groups follow a home that was restored from before the zone {zone} was created or moved: use a backup of that home, or stop all groups and restore them all (docs/operate/groups.md)"
+            )),
+        }
+    }
+}
+
+/// Only the groups know of API keys that were added and removed after the backup. Each has just answered.
+async fn add_withdrawn_keys(network: &impl Network, restored: &mut SharedConfig) {
+    let directory = restored.directory().clone();
+    for id in directory
+        .groups()
+        .keys()
+        .filter(|id| directory.is_running(**id))
+    {
+        let link = Link::to_group(network, restored, *id).with_patience(READ_PATIENCE);
+        match link.call(GroupMessage::WithdrawnKeys).await {
+            Ok((_, GroupReply::WithdrawnKeys(keys))) => restored.merge_withdrawn_keys(keys),
+            Ok(_) | Err(GroupError::Refused(_)) => {} // an earlier version
+            Err(error) => network.report(format!(
+                "group {} does not tell which API keys were removed after the backup ({error}): delete them from the file of `tenure apply`",
+                directory.name_of(*id)
             )),
         }
     }
@@ -146,12 +173,13 @@ async fn require_all_stopped(network: &impl Network, restore: &HomeRestore) -> R
 }
 
 /// Makes home send its clients and its copies to the new cluster `genesis`, which is restored from the
-/// `backup` of another group. `join` has servers of any group that runs.
+/// `backup` of another group. `join` has servers of any group that runs, and `level` is the highest of this one.
 pub(super) async fn register_restored_group(
     network: &impl Network,
     backup: &ConfigAt,
     genesis: &SharedConfig,
     join: &[String],
+    level: Level,
 ) -> Result<(), String> {
     let home = backup.0.home_cluster();
     let message = GroupMessage::Restore {
@@ -163,6 +191,14 @@ pub(super) async fn register_restored_group(
     loop {
         // Home may be restored meanwhile, at other addresses.
         let addresses = match fetch_config(network, home, join.to_vec()).await {
+            Ok((joined, _))
+                if level < Level::VERSION_0_5 && !joined.is_copyable_below_level_6() =>
+            {
+                return Err(
+                    "the users of home need level 6: remove --max-level and TENURE_MAX_LEVEL"
+                        .into(),
+                );
+            }
             Ok((joined, _)) => home_addresses(&joined),
             Err(GroupError::Refused(reason)) => return Err(reason),
             Err(error) => {

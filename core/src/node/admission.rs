@@ -226,6 +226,9 @@ impl Node {
         let operation = schema!(to_operation [match request] {
             ClientRequest::Acquire(mut acquire) => {
                 acquire.adapt_to_level(self.machine.level());
+                if let Principal::Signed(proof) = identity.principal {
+                    acquire.trust_rule = acquire.detached.then(|| proof.rule());
+                }
                 Operation::Acquire(acquire)
             }
             ClientRequest::Convert(convert) => {

@@ -33,6 +33,7 @@ pub use forbidden::{DeniedTarget, Forbidden};
 pub(super) use large_session_rights::CheckedSessions;
 pub(super) use rate_limit::RateLimit;
 pub use rate_limit::UserTooFast;
+pub(super) use signed_keys::SignedKeys;
 
 mod audit_log;
 mod authentication;
@@ -40,6 +41,7 @@ mod forbidden;
 mod guessed_ids;
 mod large_session_rights;
 mod rate_limit;
+mod signed_keys;
 mod visibility;
 mod waiter_recheck;
 
@@ -62,6 +64,8 @@ enum RequiredRight<'a> {
     Everything(Verb),
     /// The cluster's secret.
     Secret,
+    /// A credential that a signed key cannot replace. Otherwise its owner could keep access after it has ended.
+    StoredCredential,
 }
 
 /// A refusal.
@@ -208,6 +212,8 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
         | Change::ApiKey { .. }
         | Change::SetApiKey { .. }
         | Change::RemoveApiKey { .. }
+        | Change::Trust(_)
+        | Change::Untrust(_)
         | Change::Allow(_)
         | Change::Disallow(_)
         | Change::RemoveUser(_)
@@ -242,7 +248,7 @@ impl Request {
     const fn is_from_user(&self) -> bool {
         matches!(
             self.principal,
-            Principal::Key(_) | Principal::Certificate(_)
+            Principal::Key(_) | Principal::Signed(_) | Principal::Certificate(_)
         )
     }
 }
@@ -262,12 +268,7 @@ impl Node {
     fn refuse_credentials(&mut self, request: &Request, reason: Unauthenticated) -> RejectReason {
         // A client that sent no proof is not worth a line in the audit log.
         if reason != Unauthenticated::Nothing {
-            let key = self
-                .machine
-                .shared_config()
-                .rights()
-                .api_key_of(request.principal);
-            let user = key.map(|it| it.user.clone());
+            let user = self.user_of_expired_key(request, reason);
             self.report_operator_event(audit_log::audit_event(
                 request,
                 AuditReason::Unknown(reason, user),
@@ -287,7 +288,8 @@ impl Node {
         if is_of_users && !is_stale && !self.was_user_list_current() {
             return Err(Failure::NoQuorum.into());
         }
-        let enforcement = self.machine.shared_config().rights().enforcement();
+        let rights = self.machine.shared_config().rights();
+        let enforcement = rights.enforcement();
         let user = match self.authenticate(request.principal) {
             Ok(user) => user,
             Err(reason) => return Err(self.refuse_credentials(request, reason)),
@@ -309,7 +311,9 @@ impl Node {
             User::Local | User::Itself => return Ok(Bytes::new()),
         };
         let identity = request.identity();
-        identity.check_delegation(name).map_err(Failure::Invalid)?;
+        identity
+            .check_delegation(name, rights)
+            .map_err(Failure::Invalid)?;
         let name = identity.effective_name(name);
         let logged = Bytes::copy_from_slice(identity.effective_name(user.name()).as_bytes());
         let verdict = self.check_rights((&name, &identity), request.zone, &request.ask);
@@ -346,6 +350,7 @@ impl Node {
         if let Some(finding) = finding {
             self.report_operator_event(audit_log::audit_event(request, finding));
         }
+        self.watch_signed_key_expiry(request);
         result
     }
 
@@ -400,6 +405,7 @@ impl Node {
         let (verb, named, found) = match self.required_right((user, identity), zone, request) {
             RequiredRight::Identity => return Ok(()),
             RequiredRight::Secret if identity.principal == Principal::Root => return Ok(()),
+            RequiredRight::StoredCredential => return no(Verb::Admin, DeniedTarget::Users, None),
             RequiredRight::Secret => return no(Verb::Admin, DeniedTarget::LetIn, None),
             RequiredRight::Everything(verb) => {
                 let may = shared
@@ -490,6 +496,12 @@ impl Node {
         {
             return RequiredRight::Secret; // below level 3 this admits the server
         }
+        if let ClientRequest::Admin(Admin::Configure(configure)) = request.inner()
+            && configure.change.affects_rights()
+            && matches!(identity.principal, Principal::Signed(_))
+        {
+            return RequiredRight::StoredCredential;
+        }
         let rights = self.machine.shared_config().rights();
         if let Some(key) = lock_of_taint_change(request.inner())
             && rights
@@ -541,7 +553,10 @@ impl Node {
                 let mut named = named.into_iter();
                 named.any(|key| self.machine.is_grant_holding_lock(by.1, found, key))
             }
-            RequiredRight::Identity | RequiredRight::Everything(_) | RequiredRight::Secret => false,
+            RequiredRight::Identity
+            | RequiredRight::Everything(_)
+            | RequiredRight::Secret
+            | RequiredRight::StoredCredential => false,
         };
         let is_grant = matches!(found, ClaimRef::Grant(_));
         (!is_grant || is_of_named()) && self.plan_request(by, request.clone()).is_ok()

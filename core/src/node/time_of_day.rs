@@ -35,9 +35,16 @@ impl Node {
         self.time_of_day.reading = Some((at, time));
     }
 
+    /// What this server's wall clock shows, once the host has read it.
+    pub(super) fn local_time_of_day(&self) -> Option<TimeOfDay> {
+        self.time_of_day
+            .reading
+            .map(|(at, time)| time.plus(self.now.since(at)))
+    }
+
     /// Before a flush of the replica: gives it a notice for its next entry, if one is due.
     pub(super) fn offer_time_notice(&mut self) -> Option<LoggedTime> {
-        let (read_at, read) = self.time_of_day.reading?;
+        let time = self.local_time_of_day()?;
         // The level of a new cluster is unknown until its first entry is applied.
         let is_level_known = self.machine.applied() > Slot::default();
         if is_level_known && self.machine.level() < Level::SENDER_TIME {
@@ -47,7 +54,7 @@ impl Node {
         let now = LoggedTime {
             ballot: self.replica.ballot(),
             stamp: self.replica.leader_time(self.now)?,
-            time: read.plus(self.now.since(read_at)),
+            time,
         };
         let is_still_right = |last: LoggedTime| {
             let expected = last.time.plus(now.stamp.since(last.stamp));

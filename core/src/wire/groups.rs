@@ -59,6 +59,8 @@ pub enum GroupMessage {
     FenceIfEmpty(ClusterId, ZoneId, ChangeId),
     /// When this server last saw each API key. Servers before 0.5 refuse this.
     KeyUsage,
+    /// From a server that restores home: the removed API keys. Servers before 0.5 refuse this.
+    WithdrawnKeys,
 }
 
 // The order of the variants is their number: add at the end only.
@@ -93,6 +95,8 @@ pub enum GroupReply {
     FenceIfEmpty(Option<Fence>),
     /// To `KeyUsage`.
     KeyUsage(KeyUsage),
+    /// To `WithdrawnKeys`.
+    WithdrawnKeys(Vec<[u8; 8]>),
 }
 
 /// A configuration in its stored form, and the agreed time at which it was current.

@@ -159,7 +159,7 @@ fn run_search(options: &SearchOptions) -> ExitCode {
 
 /// In a hunt one seed in so many also runs each of these scenarios. Turns of their own would give
 /// the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
-const EXTRA: [(Scenario, u64); 15] = [
+const EXTRA: [(Scenario, u64); 16] = [
     (Scenario::Work, 32),
     (Scenario::LateRequests, 32),
     (Scenario::History, 32),
@@ -176,6 +176,7 @@ const EXTRA: [(Scenario, u64); 15] = [
     (Scenario::ElectionTimeouts, 16),
     (Scenario::Devices, 16),
     (Scenario::GroupDevices, 32),
+    (Scenario::SignIn, 32),
 ];
 
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take

@@ -89,6 +89,22 @@ impl RightsChecker {
         let past = self.past.iter().filter(|(until, _)| *until == now);
         let last = self.last.iter().map(|(_, rights)| rights);
         let mut known = past.map(|(_, rights)| rights).chain(last);
+        if let Operation::Acquire(claim) = &command.operation
+            && claim.detached
+            && user.contains('+')
+        {
+            let has_rule = |rights: &config::Rights| {
+                rights
+                    .trust_rules()
+                    .iter()
+                    .any(|it| Some(it.id) == claim.trust_rule)
+            };
+            errors.check(
+                known.clone().any(has_rule),
+                "a waiting booking ends with its trust rule",
+                || format!("{user}: {claim:?}"),
+            );
+        }
         let may = |rights: &config::Rights| {
             let mut keys = locks_needing_rights(&command.operation).into_iter();
             keys.all(|key| may_lock(rights, &user, key))
@@ -129,11 +145,16 @@ fn locks_needing_rights(operation: &Operation) -> Vec<&Key> {
     }
 }
 
+/// The user whose rules count for a name in the log.
+fn user_of_rules(name: &str) -> &str {
+    name.split_once('+').map_or(name, |(user, _)| user)
+}
+
 /// Operators in simulated worlds allow each lock by its name.
 pub(super) fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
     rights.rules().iter().any(|rule| {
         let is_it = matches!(&rule.right.locks, Locks::One(one) if one == key.as_bytes());
-        rule.user == user && rule.right.verb == Verb::Lock && is_it
+        rule.user == user_of_rules(user) && rule.right.verb == Verb::Lock && is_it
     })
 }
 
@@ -148,7 +169,7 @@ fn may_force(rights: &config::Rights, user: &str, key: &Key) -> bool {
     let beginning = prefix.as_deref().unwrap_or(key.as_bytes());
     rights.rules().iter().any(|rule| {
         let covers = matches!(&rule.right.locks, Locks::Under(it) if beginning.starts_with(it));
-        rule.user == user && rule.right.verb == Verb::Force && covers
+        rule.user == user_of_rules(user) && rule.right.verb == Verb::Force && covers
     })
 }
 

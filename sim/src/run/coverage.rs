@@ -314,6 +314,8 @@ marks! {
     AnsweredBusy = Case "answered_busy",
     AnsweredDiskFull = Case "answered_disk_full",
     UserRefused = Case "user_refused",
+    SignInExpired = Case "signed_key_expired",
+    TrustRuleRemoved = Case "signed_key_without_its_rule",
     RightUnknownAtServer = Case "request_at_a_server_that_lacks_its_key_or_right",
     QuotaRefused = Case "refused_quota",
     SessionBusy = Case "refused_session_busy",

@@ -66,6 +66,19 @@ impl Plan {
         plan
     }
 
+    /// Claims and bookings of users who sign in.
+    pub(super) fn with_sign_in(seed: u64) -> Self {
+        let mut rand = Rand::stream(seed, "sign-in");
+        let mut plan = Self::draw_environments(Scenario::Rights, seed, &mut rand);
+        plan.signs_in = true;
+        plan.load.pool_ppm = rand.range(200_000, 600_000);
+        plan.load.sends_selectors = true;
+        plan.load.keys = 4;
+        plan.load.modes_ppm = 0;
+        plan.load.environment_ppm /= 4;
+        plan
+    }
+
     pub(super) fn draw_environments(faults: Scenario, seed: u64, rand: &mut Rand) -> Self {
         let mut plan = Self::draw(faults, seed);
         let load = &mut plan.load;

@@ -343,6 +343,7 @@ impl Client {
             search_hash: chosen.search_hash,
             pool: chosen.pool,
             detached: false,
+            trust_rule: None,
             owner,
             value: None,
             life,
@@ -590,6 +591,9 @@ impl Client {
         let pause = pause.min(most);
         let attempts = op.sent;
         op.request.timing = timing;
+        if let Some(user) = &self.signs_in_as {
+            super::sign_in::sign_in(user, &mut op.request, scene);
+        }
         op.vary_candidates();
         scene.actions.push(ClientAction::Send {
             server,

@@ -6,12 +6,15 @@ use crate::Nanos;
 use crate::scenario::MS;
 use crate::workload::{SPARE_PREFIX, SPARE_SUBPREFIX, ZONE, user_name};
 use tenure_core::config::{
-    Change, Enforcement, KeyHash, Locks, Right, Rights, Rule, UserQuota, Verb,
+    Change, ClaimCondition, Enforcement, KeyHash, Locks, Right, Rights, Rule, TrustRule,
+    TrustRuleId, UserQuota, Verb,
 };
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 
 /// How often the operator checks whether users have their intended rights.
 const POLL_EVERY: Nanos = 100 * MS;
+/// How often each trust rule is replaced.
+const TRUST_RULE_LIFE: Nanos = 5_000 * MS;
 /// A user, and a lock that it may not have until the end.
 const NEVER: (usize, usize) = (0, 0);
 
@@ -59,6 +62,11 @@ impl World {
         if rights.enforcement() != Enforcement::On {
             return Some(Change::Enforce(Enforcement::On));
         }
+        if let Some(change) =
+            (0..self.plan.users).find_map(|who| self.next_trust_change(rights, who))
+        {
+            return Some(change);
+        }
         let locks = 0..self.plan.load.keys;
         let all = (0..self.plan.users).flat_map(|who| locks.clone().map(move |lock| (who, lock)));
         let mut changes = all.filter_map(|(who, lock)| {
@@ -73,6 +81,42 @@ impl World {
             }
         });
         changes.next().or_else(|| self.next_prefix_right(rights))
+    }
+
+    /// While faults last, keys expire within seconds, and rules are replaced.
+    fn next_trust_change(&self, rights: &Rights, who: usize) -> Option<Change> {
+        if !self.plan.signs_in {
+            return None;
+        }
+        let is_brief = self.phase == Phase::Safety;
+        let generation = (self.now + who as u64 * 1_000 * MS) / TRUST_RULE_LIFE;
+        let wanted = TrustRule {
+            id: TrustRuleId([
+                1,
+                who as u8,
+                u8::from(is_brief),
+                if is_brief { generation as u8 } else { 0 },
+            ]),
+            user: user_name(who),
+            issuer: "https://login.example".into(),
+            audience: "locks".into(),
+            claims: ClaimCondition::parse("groups=qa").into_iter().collect(),
+            name_claim: "sub".into(),
+            key_ttl_ms: if is_brief {
+                1_500
+            } else {
+                TrustRule::DEFAULT_KEY_TTL_MS
+            },
+            ..TrustRule::default()
+        };
+        match rights
+            .trust_rules()
+            .iter()
+            .find(|it| it.user == wanted.user)
+        {
+            Some(known) => (known.id != wanted.id).then_some(Change::Untrust(known.id)),
+            None => Some(Change::Trust(Box::new(wanted))),
+        }
     }
 
     /// All users may lock under a prefix. Only the first may force there, and the second in a part of it.

@@ -189,6 +189,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         keyring: Keyring::new(&Secrets::new(TOKEN_KEY), "20cd".repeat(8).into(), None).into(),
         dialer: Dialer::PLAIN,
         operator_certs: Default::default(),
+        issuers: Vec::new(),
         registry: Default::default(),
         last_backup: Default::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),

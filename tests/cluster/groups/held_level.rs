@@ -79,6 +79,7 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
         .to_owned();
     for words in [
         "config set tunnel=on",
+        "user trust qa --issuer https://login.example --audience a --claim sub=b --name sub",
         &format!("user extend-key {id}"),
         &format!("user rm-key {id}"),
         "acquire dev/1 --owner bob --ttl 1h --when-free",
@@ -119,6 +120,7 @@ fn home_refuses_what_a_group_of_the_earlier_level_could_not_copy() {
     let changes = [
         &format!("user extend-key {}", key.trim()),
         "user allow ci read+*",
+        "user trust qa --issuer https://login.example --audience a --claim sub=b --name sub",
     ];
     groups.max_level = "";
     groups.upgrade(HOME);

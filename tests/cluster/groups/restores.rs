@@ -537,3 +537,30 @@ fn home_tells_of_the_freeze_of_a_restored_group() {
     groups.operate(1, "config set freeze=off");
     assert!(!groups.operate(HOME, "zone ls").1.contains(FROZEN));
 }
+
+#[test]
+fn a_key_that_came_and_went_after_the_backup_of_home_stays_withdrawn() {
+    let mut groups = Groups::start(&[], 1);
+    let backup = groups.save_backup(HOME);
+    groups.operate(HOME, "user add leaked");
+    let id = groups.first_key()["id"].clone();
+    groups.operate(HOME, "user rm leaked");
+    groups.servers[HOME].kill();
+    groups.servers[HOME] = groups.restore(HOME, &backup, &format!("--join {}", groups.http(1)));
+    groups.wait_until_ready(HOME);
+    let request = format!("PUT /v1/api-keys/{}?user=leaked", id.as_str().expect("it is text"));
+    let answer = groups.send(HOME, &request, &[]).json().to_string();
+    assert!(answer.contains("was withdrawn"), "{answer}");
+}
+
+#[test]
+fn a_lost_group_blocks_no_change_of_level_6_and_is_not_restored_below_it() {
+    let mut groups = Groups::start(&[], 1);
+    let key = groups.operate(HOME, "user add ci").0;
+    let backup = groups.save_backup(1);
+    groups.operate(HOME, "export");
+    groups.servers[1].kill();
+    groups.operate(HOME, &format!("user extend-key {}", key.trim()));
+    let flags = format!("--max-level 5 --join {}", groups.http(HOME));
+    assert_refused(groups.restore(1, &backup, &flags), "the users of home need level 6");
+}

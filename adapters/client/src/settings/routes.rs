@@ -65,11 +65,11 @@ impl ProxySetting {
         let is_env = text.eq_ignore_ascii_case("env");
         let setting = Self {
             url: match is_env {
-                true => read_in_either_case("https_proxy", variable),
+                true => ForwardProxy::read_variable("https_proxy", variable),
                 false => (!text.eq_ignore_ascii_case("none")).then(|| text.to_owned()),
             },
             exceptions: is_env
-                .then(|| read_in_either_case("no_proxy", variable).unwrap_or_default()),
+                .then(|| ForwardProxy::read_variable("no_proxy", variable).unwrap_or_default()),
         };
         match setting.to_proxy() {
             Some(Err(advice)) if is_env => Err(format!("HTTPS_PROXY is invalid: {advice}")),
@@ -84,17 +84,4 @@ impl ProxySetting {
             self.exceptions.as_deref(),
         ))
     }
-}
-
-/// The lower-case name goes first, as in curl.
-pub(super) fn read_in_either_case(
-    name: &str,
-    variable: &dyn Fn(&str) -> Option<OsString>,
-) -> Option<String> {
-    let values = [variable(name), variable(&name.to_uppercase())]
-        .into_iter()
-        .flatten();
-    values
-        .map(|it| trim_pasted_value(&it.to_string_lossy()).to_owned())
-        .find(|it| !it.is_empty())
 }

@@ -116,7 +116,8 @@ const fn refused_lock_key(forbidden: &Forbidden) -> Option<&Key> {
         DeniedTarget::AnyLock
         | DeniedTarget::OtherLock
         | DeniedTarget::Cluster
-        | DeniedTarget::LetIn => None,
+        | DeniedTarget::LetIn
+        | DeniedTarget::Users => None,
     }
 }
 
@@ -138,6 +139,11 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
         },
         Change::SetApiKey { user, .. } => format!("{user} has a new or extended API key"),
         Change::RemoveApiKey { user, .. } => format!("an API key of {user} was removed"),
+        Change::Trust(rule) => format!(
+            "tokens of {} sign in as {} by rule {}",
+            rule.issuer, rule.user, rule.id
+        ),
+        Change::Untrust(id) => format!("trust rule {id} was removed"),
         Change::Allow(rule) => format!("{} may {}", rule.user, may(&rule.right)),
         Change::Disallow(rule) => format!("{} may no longer {}", rule.user, may(&rule.right)),
         Change::RemoveUser(user) => format!("{user} was removed"),

@@ -188,7 +188,7 @@ impl Router {
         {
             add_member_list(&mut response, list);
         }
-        if let (Self::Ready(state), Some(key @ Principal::Key(_))) = (&self, principal)
+        if let (Self::Ready(state), Some(key)) = (&self, principal.filter(Principal::is_api_key))
             && let Some(left) = state.config.record_key_use(key)
         {
             response

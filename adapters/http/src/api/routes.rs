@@ -10,6 +10,8 @@ use crate::handlers::bookings::{self, CancelledBookingBody};
 use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::api_keys;
 use crate::handlers::config::change::MarkBody;
+use crate::handlers::config::login::{self, LoginBody, ProvidersBody};
+use crate::handlers::config::trust_rules::{self, NewTrustRuleBody};
 use crate::handlers::config::{
     self, ConfigBody, HistoryBody, ListedZoneBody, MembersBody, ZonesBody,
 };
@@ -360,6 +362,18 @@ operations! {
         headers: CHANGES, in_example: &["user", "ttl"], error_codes: &[codes::NOT_FOUND];
     DELETE "/v1/api-keys/{key_id}" removeApiKey, api_keys::remove => Json(schema_for::<MarkBody>),
         "Remove an API key", "The key becomes invalid at once, and cannot be added again.",
+        headers: CHANGES, error_codes: &[codes::NOT_FOUND];
+    POST "/v1/users/{user}/trust-rules" addTrustRule, trust_rules::add => Json(schema_for::<NewTrustRuleBody>),
+        "Add a trust rule", "Matching ID tokens can sign in, with the permissions of the user. A rule that differs only in `ttl` or in its `redirect_uris` is updated, and keeps its ID.",
+        headers: CHANGES, required: &["issuer", "audience", "claims", "name_claim"], error_codes: &[codes::NOT_FOUND];
+    GET "/v1/login" listProviders, login::list_providers => Json(schema_for::<ProvidersBody>),
+        "List identity providers", "Returns where people can sign in, with an authorization code and PKCE. It needs no API key.",
+        required: &["redirect_uri"];
+    POST "/v1/login" signIn, login::sign_in => Json(schema_for::<LoginBody>),
+        "Sign in", "Exchanges an ID token or an authorization code for a short-lived API key. Send the fields in the body. Only the server's log has the reason for a refusal.",
+        in_example: &["id_token"], error_codes: &[codes::MISSING];
+    DELETE "/v1/trust-rules/{rule_id}" removeTrustRule, trust_rules::remove => Json(schema_for::<MarkBody>),
+        "Remove a trust rule", "Its keys become invalid at once, and their waiting bookings end.",
         headers: CHANGES, error_codes: &[codes::NOT_FOUND];
     POST "/v1/users/{user}:allow" allowUser, users::add_right => Json(schema_for::<MarkBody>),
         "Give a user a permission",

@@ -1,7 +1,6 @@
 //! Carries the requests of [`tenure_core::groups`] over HTTP/1.1 connections that stay open.
 
 use super::{ANSWER_BYTES_MAX, BINARY, Download, HttpRequest, erase_type, to_io_error};
-use crate::hex::to_hex;
 use bytes::Bytes;
 use http::header::{CONTENT_TYPE, HOST};
 use http::{Request, StatusCode};
@@ -12,6 +11,7 @@ use serde_json::Value;
 use std::io;
 use std::sync::Mutex;
 use std::time::Duration;
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::ids::ClusterId;
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Member;

@@ -78,9 +78,15 @@ pub(super) fn forwarded_age(head: &RequestHead) -> Result<Duration, Problem> {
 /// Whether a request with this path is about what home keeps for all groups.
 pub(crate) fn is_home_scoped(path: &str) -> bool {
     ["/v1/users", "/v1/zones"].contains(&path)
-        || ["/v1/users/", "/v1/api-keys/", "/v1/zones/", "/v1/groups/"]
-            .iter()
-            .any(|it| path.starts_with(it))
+        || [
+            "/v1/users/",
+            "/v1/api-keys/",
+            "/v1/trust-rules/",
+            "/v1/zones/",
+            "/v1/groups/",
+        ]
+        .iter()
+        .any(|it| path.starts_with(it))
 }
 
 /// The other group that must answer a request, if there is one. The path has no zone any more.

@@ -6,7 +6,6 @@ use crate::handlers::config::change::{
     format_config_hash, reject_other_fields, response_with_version_etag,
 };
 use crate::handlers::users::{RightBody, RuleBody};
-use crate::hex::to_hex;
 use crate::request::params::{Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot, with_etag};
 use crate::response::problem::{HandlerResult, Problem};
@@ -15,12 +14,13 @@ use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
 use std::iter::zip;
 use std::num::NonZeroU32;
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::ids::{Slot, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::base::value_parsers::{Address, ParsedDuration};
 use tenure_core::config::{
     Access, AppliedChange, Change, Enforcement, HOME_NAME, Invite, Member, Membership, PlannedRole,
-    Policy, Quota, Retention, Role, SharedConfig, Zone,
+    Policy, Quota, Retention, Role, SharedConfig, TrustRule, Zone,
 };
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
@@ -29,7 +29,9 @@ use tenure_rt::clock::millis;
 
 pub(crate) mod api_keys;
 pub(crate) mod change;
+pub(crate) mod login;
 pub(crate) mod token_key;
+pub(crate) mod trust_rules;
 
 requests! {
     PolicyParams { members_min, leader_location, rights, history_age, history_size, election_timeout, tunnel, freeze, by }
@@ -241,6 +243,13 @@ pub(crate) enum ChangeBody<'a> {
     RemoveApiKey {
         user: &'a str,
     },
+    Trust {
+        user: &'a str,
+        rule: trust_rules::TrustRuleBody,
+    },
+    Untrust {
+        id: String,
+    },
     RemoveUser {
         user: &'a str,
     },
@@ -294,6 +303,20 @@ impl<'a> ChangeBody<'a> {
         Self::Epoch {
             epoch: next.epoch().get(),
             voters: next.seats().iter().map(|seat| seat.node.get()).collect(),
+        }
+    }
+
+    fn from_trust_rule(rule: &'a TrustRule) -> Self {
+        Self::Trust {
+            user: &rule.user,
+            rule: trust_rules::TrustRuleBody::of(rule),
+        }
+    }
+
+    const fn from_retention(retention: Retention) -> Self {
+        Self::History {
+            history_age_ms: retention.age_ms,
+            history_size: retention.bytes,
         }
     }
 
@@ -353,6 +376,8 @@ impl<'a> ChangeBody<'a> {
                 ref user, ttl_ms, ..
             } => Self::SetApiKey { user, ttl_ms },
             Change::RemoveApiKey { ref user, .. } => Self::RemoveApiKey { user },
+            Change::Trust(ref rule) => Self::from_trust_rule(rule),
+            Change::Untrust(id) => Self::Untrust { id: id.to_string() },
             Change::Allow(ref rule) => Self::Allow(RuleBody::of(shared, rule)),
             Change::Disallow(ref rule) => Self::Disallow(RuleBody::of(shared, rule)),
             Change::RemoveZone(ref name, _) => Self::RemoveZone { name },
@@ -360,10 +385,7 @@ impl<'a> ChangeBody<'a> {
             Change::ElectionTimeout(timeout) => Self::ElectionTimeoutMs(timeout.as_ms()),
             Change::Tunnel(is_on) => Self::Tunnel(is_on),
             Change::Group(ref change) => Self::Groups(change.summary()),
-            Change::Retention(retention) => Self::History {
-                history_age_ms: retention.age_ms,
-                history_size: retention.bytes,
-            },
+            Change::Retention(retention) => Self::from_retention(retention),
         }
     }
 }

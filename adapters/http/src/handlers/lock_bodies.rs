@@ -1,6 +1,5 @@
 //! Turns the node's replies about locks into documents.
 
-use crate::hex::to_hex;
 use crate::request::cursor::{CursorCodec, LockCursor};
 use crate::response::json_document::{
     AsText, BlockerBody, JSON, ModeBody, documents, json_ok_at_slot, json_response, nonzero_fence,
@@ -9,6 +8,7 @@ use crate::response::json_document::{
 use crate::transport::body::Response;
 use http::{HeaderName, HeaderValue, StatusCode};
 use std::borrow::Cow;
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::ids::{Fence, SessionId, Slot, TicketId, Version};
 use tenure_core::base::token::TokenText;
 use tenure_core::protocol::answer::Grant;

@@ -6,7 +6,6 @@
 use crate::context::field_warnings::add_warnings;
 use crate::context::{Context, answer_to_problem};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
-use crate::hex::to_hex;
 use crate::request::params::{ChangeParams, ROLES, requests};
 use crate::response::json_document::{documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem};
@@ -15,6 +14,7 @@ use crate::transport::body::Response;
 use sha2::{Digest as _, Sha256};
 use std::mem::take;
 use tenure_core::base::feature_level::Level;
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::ids::{NodeId, Slot};
 use tenure_core::base::limits::CHANGE_TRIES;
 use tenure_core::base::time::ClusterTime;

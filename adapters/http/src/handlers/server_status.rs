@@ -115,6 +115,8 @@ documents! {
         /// Up to five of the locks among them, as `LOCK in zone ZONE`.
         older_locks?: Option<Vec<String>> = keyring.old_token_count
             .map(|_| keyring.old_token_locks.to_vec()),
+        /// The time until the last sign-in that may need the old token key has expired.
+        older_logins_ms?: Option<u64> = keyring.old_signed_keys_time_left(config.shared().rights()).map(millis),
         /// How long the operator's certificate for this server is still valid. Present only if it is to be
         /// renewed.
         certificate_remaining_ms?: Option<u64> = state.operator_certs.time_left_if_expiring().map(millis),

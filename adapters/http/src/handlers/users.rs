@@ -3,7 +3,7 @@
 use crate::context::{Context, reply_to_problem};
 use crate::handlers::config::api_keys::{KEY_MS, generate_api_key, require_level_6};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
-use crate::hex::to_hex;
+use crate::handlers::config::trust_rules::TrustRuleBody;
 use crate::request::params::{ChangeParams, requests};
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
@@ -13,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::base::limits::API_KEY_MS_MAX;
 use tenure_core::base::time::{ClusterTime, TimeOfDay};
@@ -64,7 +65,7 @@ documents! {
 
     /// A bound of the configuration.
     pub struct BoundBody of(bound: ConfigBound) {
-        /// `permissions`, `api_keys`, `zones`, or the `bytes` of all these.
+        /// `permissions`, `api_keys`, `zones`, `trust_rules`, or the `bytes` of all these.
         name: String = bound.name.to_owned(),
         used: usize = bound.used,
         max: usize = bound.max,
@@ -75,6 +76,7 @@ documents! {
         user: Cow<'a, str> = user.into(),
         rights: Vec<RightBody<'a>> = Vec::new(),
         api_keys: Vec<KeyBody> = Vec::new(),
+        trust_rules?: Vec<TrustRuleBody> = Vec::new(),
     }
 
     /// An API key. The servers store only its hash.
@@ -182,6 +184,10 @@ fn user_bodies<'a>(shared: &'a SharedConfig, facts: &KeyFacts) -> Vec<UserBody<'
     for rule in shared.rights().rules() {
         let user = users.entry(&*rule.user).or_insert(UserBody::of(&rule.user));
         user.rights.push(RightBody::of(shared, &rule.right));
+    }
+    for rule in shared.rights().trust_rules() {
+        let user = users.entry(&*rule.user).or_insert(UserBody::of(&rule.user));
+        user.trust_rules.push(TrustRuleBody::of(rule));
     }
     users.into_values().collect()
 }
@@ -340,7 +346,9 @@ async fn change_right(
 fn require_known_user(shared: &SharedConfig, user: &str) -> Result<(), Problem> {
     let rights = shared.rights();
     let has_key = rights.keys().iter().any(|key| key.user == user);
-    let is_known = has_key || rights.rules().iter().any(|rule| rule.user == user);
+    let is_known = has_key
+        || rights.has_trust_rule_for(user)
+        || rights.rules().iter().any(|rule| rule.user == user);
     let no_such = || Problem::not_found(format!("there is no user {user}"));
     is_known.then_some(()).ok_or_else(no_such)
 }

@@ -1,6 +1,6 @@
 //! Refuses clients that are not authenticated, or whose certificate is no longer valid.
 
-use crate::request::credentials::api_key_hash;
+use crate::request::credentials::api_key_identity;
 use crate::request::head::RequestHead;
 use crate::response::problem::Problem;
 use crate::transport::connection_info::Source;
@@ -23,9 +23,11 @@ impl ClientCertificate {
     pub(crate) fn from_request(principal: Principal, source: &Source) -> Self {
         let caller = source.identity().filter(|_| match principal {
             Principal::Certificate(_) | Principal::Root | Principal::Server => true,
-            Principal::Key(_) | Principal::Local | Principal::Anonymous | Principal::Itself => {
-                false
-            }
+            Principal::Key(_)
+            | Principal::Signed(_)
+            | Principal::Local
+            | Principal::Anonymous
+            | Principal::Itself => false,
         });
         Self {
             caller: caller.cloned(),
@@ -63,15 +65,16 @@ pub(crate) fn reject_credential(reason: &str, from: Option<IpAddr>) -> Problem {
 
 /// Whether clients need no authentication for this path. These are the health checks, the
 /// documentation, the files of the dashboard, and public keys. A server that joins proves its right
-/// by its invitation.
+/// by its invitation, and a client that signs in by its ID token.
 pub(crate) fn is_public_path(path: &str) -> bool {
-    const ALONE: [&str; 8] = [
+    const ALONE: [&str; 9] = [
         "/",
         "/healthz",
         "/readyz",
         "/ca.crt",
         "/openapi.json",
         "/.well-known/jwks.json",
+        "/v1/login",
         "/v1/members:join",
         "/ui",
     ];
@@ -87,7 +90,7 @@ pub(crate) fn require_authentication(head: &RequestHead) -> Result<(), Problem> 
         return Ok(());
     }
     let from = head.source.client_ip();
-    if api_key_hash(&head.parts.headers).is_err() {
+    if api_key_identity(&head.parts.headers).is_err() {
         let reason = "the header Authorization cannot be read: send one API key, as `Bearer tnr_…`";
         return Err(reject_credential(reason, from));
     }

@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::header::AUTHORIZATION;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use tenure_core::config::{KeyHash, Principal};
+use tenure_core::config::{Identity, Principal};
 
 /// The prefix of every API key. Other credentials are meant for a proxy in between, and are
 /// ignored.
@@ -20,11 +20,15 @@ pub(crate) fn parse_on_behalf_of(headers: &HeaderMap) -> Option<Box<str>> {
 
 /// What the client of a request proved about its identity. With a credential that cannot be read it
 /// proved nothing, whatever its connection would allow.
-pub(crate) fn identify_client(headers: &HeaderMap, source: &Source) -> Principal {
-    match api_key_hash(headers) {
-        Ok(Some(key)) => Principal::Key(key),
+pub(crate) fn identify_client(headers: &HeaderMap, source: &Source) -> Identity {
+    let principal = match api_key_identity(headers) {
+        Ok(Some(identity)) => return identity,
         Ok(None) => source.connection_user().principal(),
         Err(UnreadableCredential) => Principal::Anonymous,
+    };
+    Identity {
+        principal,
+        on_behalf_of: None,
     }
 }
 
@@ -33,11 +37,13 @@ pub(crate) fn identify_client(headers: &HeaderMap, source: &Source) -> Principal
 pub(crate) struct UnreadableCredential;
 
 /// The API key of a request, if it has one.
-pub(crate) fn api_key_hash(headers: &HeaderMap) -> Result<Option<KeyHash>, UnreadableCredential> {
+pub(crate) fn api_key_identity(
+    headers: &HeaderMap,
+) -> Result<Option<Identity>, UnreadableCredential> {
     let mut found = None;
     for value in headers.get_all(AUTHORIZATION) {
         if let Some(key) = parse_authorization(value)?
-            && found.replace(key).is_some_and(|other| other != key)
+            && found.replace(key).is_some_and(|other| Some(other) != found)
         {
             return Err(UnreadableCredential);
         }
@@ -46,7 +52,7 @@ pub(crate) fn api_key_hash(headers: &HeaderMap) -> Result<Option<KeyHash>, Unrea
 }
 
 /// The API key in `Bearer KEY`, or in `Basic` as the password with any user name.
-fn parse_authorization(value: &HeaderValue) -> Result<Option<KeyHash>, UnreadableCredential> {
+fn parse_authorization(value: &HeaderValue) -> Result<Option<Identity>, UnreadableCredential> {
     let text = value.to_str().map_err(|_| UnreadableCredential)?.trim();
     let (scheme, credential) = text.split_once([' ', '\t']).ok_or(UnreadableCredential)?;
     let credential = credential.trim();
@@ -56,17 +62,20 @@ fn parse_authorization(value: &HeaderValue) -> Result<Option<KeyHash>, Unreadabl
             .map_err(|_| UnreadableCredential)?;
         let pair = String::from_utf8_lossy(&pair);
         let (_, password) = pair.split_once(':').ok_or(UnreadableCredential)?;
-        return hash_if_api_key(password, &pair);
+        return identity_if_api_key(password, &pair);
     }
     let is_bearer = scheme.eq_ignore_ascii_case("bearer");
-    hash_if_api_key(if is_bearer { credential } else { "" }, text)
+    identity_if_api_key(if is_bearer { credential } else { "" }, text)
 }
 
-/// The hash of `secret` if that is an API key. Otherwise the `whole` credential is a proxy's, unless
+/// What `secret` claims, if that is an API key. Otherwise the `whole` credential is a proxy's, unless
 /// it has a key in a wrong place.
-fn hash_if_api_key(secret: &str, whole: &str) -> Result<Option<KeyHash>, UnreadableCredential> {
+fn identity_if_api_key(
+    secret: &str,
+    whole: &str,
+) -> Result<Option<Identity>, UnreadableCredential> {
     if secret.starts_with(KEY_PREFIX) {
-        return Ok(Some(KeyHash::of(secret)));
+        return Ok(Some(Identity::of_api_key(secret)));
     }
     // By chance the prefix may also occur within the Base64 of a token.
     let mut words =
@@ -80,6 +89,7 @@ fn hash_if_api_key(secret: &str, whole: &str) -> Result<Option<KeyHash>, Unreada
 #[cfg(test)]
 mod tests {
     use super::*;
+    use tenure_core::config::KeyHash;
 
     /// The identity of a client on loopback with these headers.
     fn principal_for(values: &[&str]) -> Principal {
@@ -88,7 +98,7 @@ mod tests {
             let value = HeaderValue::from_bytes(value.as_bytes()).expect("it is a value");
             headers.append(AUTHORIZATION, value);
         }
-        identify_client(&headers, &Source::default())
+        identify_client(&headers, &Source::default()).principal
     }
 
     fn basic_auth_header(pair: impl AsRef<[u8]>) -> String {

@@ -1,11 +1,11 @@
 //! Cursors, which mark where the next page of a list begins.
 
-use crate::hex;
 use crate::request::{field_reader, lock_keys};
 use crate::response::problem::{Problem, reject_field_if};
 use http::request::Parts;
 use std::fmt::{self, Display, Formatter};
 use tenure_core::base::hash::hash64;
+use tenure_core::base::hex;
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{Listing, LockView, Order, Paging, RowPage, Selector};
 

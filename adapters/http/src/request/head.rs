@@ -25,6 +25,8 @@ pub(crate) struct RequestHead {
     pub(crate) trace: TraceId,
     /// What the client proved about its identity.
     pub(crate) principal: Principal,
+    /// The name in its signed key.
+    pub(crate) signed_name: Option<Box<str>>,
     /// The zone that the address named, before that was removed from it.
     pub(crate) zone: Option<RequestZone>,
 }
@@ -39,8 +41,10 @@ pub(crate) enum RequestZone {
 
 impl RequestHead {
     pub(crate) fn new(parts: Parts, source: Source, trace: TraceId) -> Self {
+        let client = identify_client(&parts.headers, &source);
         Self {
-            principal: identify_client(&parts.headers, &source),
+            principal: client.principal,
+            signed_name: client.on_behalf_of,
             parts,
             source,
             trace,

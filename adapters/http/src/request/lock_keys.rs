@@ -1,10 +1,10 @@
 //! Keys in addresses, in JSON and in cursors.
 
-use crate::hex::from_hex;
 use crate::request::field_reader::{JsonMembers, unescape};
 use crate::response::problem::Problem;
 use bytes::Bytes;
 use serde_json::value::RawValue;
+use tenure_core::base::hex::from_hex;
 use tenure_core::protocol::key::{Key, KeyError, Value};
 use tenure_core::query::Group;
 

@@ -3,9 +3,13 @@
 use crate::request::rotation_stage::{RotationStage, StageRequest};
 use crate::response::receipt::ReceiptSigner;
 use std::sync::Arc;
-use tenure_core::config::KeyHash;
+use std::time::Duration;
+use tenure_core::base::time::TimeOfDay;
+use tenure_core::config::{KeyHash, KeySigner, Rights, TrustRule};
 use tenure_core::node::{SecondKeyRole, Secrets};
+use tenure_rt::clock::time_of_day;
 use tenure_rt::sync::{mpsc, watch};
+use tenure_rt::tls::TLS_KEY_MARK;
 
 /// Data of a cluster with TLS.
 #[derive(Clone)]
@@ -43,6 +47,9 @@ pub struct Keyring {
     second_key_role: Option<SecondKeyRole>,
     /// The keys of receipts, one for each token key. The first one signs.
     pub(crate) receipt_signers: Arc<[ReceiptSigner]>,
+    key_signer: Arc<KeySigner>,
+    /// Before this time, the server may have signed with another token key.
+    in_use_since: TimeOfDay,
 }
 
 impl Keyring {
@@ -57,6 +64,8 @@ impl Keyring {
             is_file_refused: false,
             second_key_role: secrets.second_key_role(),
             receipt_signers: receipt_signers(secrets),
+            key_signer: Arc::new(secrets.key_signer()),
+            in_use_since: time_of_day(),
         }
     }
 
@@ -83,6 +92,20 @@ impl Keyring {
     /// `None` during a rotation.
     pub(crate) fn sole_authority(&self) -> Option<&str> {
         self.second_key_role.is_none().then_some(&self.signer)
+    }
+
+    /// The key for `name`, who signs in by `rule`.
+    pub(crate) fn issue_signed_key(&self, rule: &TrustRule, name: &str) -> String {
+        let tls_mark = self.cluster.as_ref().map(|_| TLS_KEY_MARK);
+        self.key_signer
+            .issue(rule, name, time_of_day(), tls_mark, &self.authority)
+    }
+
+    /// How long a key that this server has signed may still need the old token key.
+    pub(crate) fn old_signed_keys_time_left(&self, rights: &Rights) -> Option<Duration> {
+        let life = Some(rights.longest_signed_key_life()).filter(|it| !it.is_zero())?;
+        let left = self.in_use_since.plus(life).since(time_of_day());
+        (self.second_key_role == Some(SecondKeyRole::Old) && !left.is_zero()).then_some(left)
     }
 
     pub(crate) fn receipt_signer(&self) -> Option<&ReceiptSigner> {

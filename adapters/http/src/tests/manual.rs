@@ -162,7 +162,7 @@ fn run_all(page: &str) -> usize {
     let mut ran = 0;
     test(async {
         let world = World::real().await;
-        let mut variables = BTreeMap::<String, String>::new();
+        let mut variables = BTreeMap::from([("$JWT".to_owned(), super::sign_in::valid_token())]);
         let mut lines = page.lines();
         while let Some(line) = lines.next() {
             let Some(command) = line.strip_prefix("$ curl ") else {
@@ -179,7 +179,7 @@ fn run_all(page: &str) -> usize {
             let got = run(&world, &command).await;
             let answer = got.json();
             for name in [
-                "token", "ticket", "secret", "session", "api_key", "location", "item",
+                "token", "ticket", "secret", "session", "api_key", "location", "item", "id",
             ] {
                 if let Some(fresh) = answer[name].as_str() {
                     variables.insert(format!("${}", name.to_uppercase()), fresh.to_owned());

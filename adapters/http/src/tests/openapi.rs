@@ -251,6 +251,13 @@ fn every_example_does_what_it_says() {
                         world.request(Method::PUT, address, &[], "").await;
                     }
                 }
+                "signIn" | "removeTrustRule" => {
+                    values.insert(
+                        "rule_id",
+                        super::sign_in::trust(&world, "ci", "name_claim=sub").await,
+                    );
+                    values.insert("id_token", super::sign_in::valid_token());
+                }
                 "addUser" => drop(values.insert("user", "ann".to_owned())),
                 "approveMember" => drop(values.insert("member", "2".to_owned())),
                 "completeItem" | "failAttempt" => {
@@ -428,5 +435,15 @@ fn only_public_operations_need_no_key() {
         DOCUMENT["paths"][operation.path][operation.method.to_lowercase()]["security"].is_array()
     };
     let public = Vec::from_iter(OPERATIONS.iter().filter(is_public).map(|it| it.id));
-    assert_eq!(public, ["joinCluster", "listKeys", "isAlive", "isReady"]);
+    assert_eq!(
+        public,
+        [
+            "listProviders",
+            "signIn",
+            "joinCluster",
+            "listKeys",
+            "isAlive",
+            "isReady"
+        ]
+    );
 }

@@ -24,7 +24,10 @@ const SECTIONS: &[(&str, &[&str])] = &[
     ("Limits", &["limits"]),
     ("Work queues", &["queues"]),
     ("Events and history", &["events", "history"]),
-    ("Users", &["me", "users", "api-keys"]),
+    (
+        "Users",
+        &["me", "users", "api-keys", "trust-rules", "login"],
+    ),
     ("Zones and settings", &["config", "zones"]),
     (
         "Servers",

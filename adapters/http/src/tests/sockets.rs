@@ -32,6 +32,7 @@ pub(super) fn served(world: &World) -> HttpServerConfig {
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
         operator_certs: OperatorCerts::default(),
+        issuers: Vec::new(),
         last_backup: crate::LastBackup::default(),
         snapshot_path: Box::new(|id| id.to_string().into()),
         on_readiness: None,

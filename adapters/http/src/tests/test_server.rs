@@ -4,7 +4,6 @@ use super::openapi::assert_documented;
 use crate::api::router::Router;
 use crate::client::BINARY;
 use crate::context::{AppState, WAIT_MARGIN};
-use crate::hex::to_hex;
 use crate::metrics::HttpMetrics;
 use crate::request::trace_id::TraceIdGenerator;
 use crate::response::memory_limit::ResponseMemoryLimit;
@@ -25,6 +24,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::ids::ServerGroupId;
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, Fence, NodeId, RecordNo, Seed, Slot};
 use tenure_core::base::time::HostTime;
@@ -136,7 +136,7 @@ pub(super) fn boot(config: &Config, now: HostTime) -> Node {
     };
     let (origin, secrets) = (
         InitialState::from_config(config, Fence::new(1000)),
-        Secrets::new([9; 32]),
+        Secrets::new([7; 32]),
     );
     Node::boot(config, origin, recovered, None, &secrets, Seed::new(1), now).with_history()
 }
@@ -229,6 +229,7 @@ impl World {
         };
         let genesis = config.shared().encode();
         let (publisher, published) = config_channel(config);
+        published.set_key_signer(Secrets::new([7; 32]).key_signer());
         let host = Host::new(node, MemoryLog::default(), NoIo, inbox, options);
         let store = Store::open(
             Arc::new(MemoryFiles::default()),
@@ -256,6 +257,7 @@ impl World {
             ),
             keyring: super::token_key::accept_all_stages(&keyring(&Secrets::new([7; 32]), None)),
             operator_certs: OperatorCerts::default(),
+            sign_in: super::sign_in::state_with_issuer(),
             metrics: HttpMetrics::new(registry),
             trace_ids: TraceIdGenerator::default(),
             status_cache: StatusCache::default(),

@@ -1,12 +1,17 @@
 //! The rights of users over HTTP, and the errors without a right.
 
+use super::sign_in::{signed_key, trust};
 use super::test_server::{TestResponse, World, test};
+use crate::api::operation::ApiOperation;
 use crate::api::routes::OPERATIONS;
+use crate::request::authentication::is_public_path;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::Method;
 use std::collections::BTreeMap;
 use tenure_core::base::hash::hash64;
+use tenure_core::base::time::TimeOfDay;
+use tenure_rt::clock::time_of_day;
 
 /// Adds a user with a right, and returns the API key.
 pub(super) async fn add(world: &World, user: &str, right: &str) -> String {
@@ -335,60 +340,131 @@ fn allowed(operation: &str) -> [bool; 4] {
         // Only a client with the cluster's secret may let a server in.
         "addMember" | "replaceMember" | "approveMember" | "inviteMember" | "inviteGroup"
         | "syncGroup" => [false; 4],
+        "listProviders" | "signIn" => [true; 4],
+        "addTrustRule" | "removeTrustRule" => [false, false, false, true],
         "rotateTokenKey" => [false; 4],
         other => panic!("add the right that {other} needs here"),
     }
+}
+
+/// Sends the example of an operation. A change is only explained.
+async fn try_example(
+    world: &World,
+    operation: &ApiOperation,
+    values: &BTreeMap<&'static str, String>,
+    credentials: &[&str],
+) -> TestResponse {
+    let headers = operation
+        .accepted_headers()
+        .filter(|name| operation.is_in_example(name));
+    let headers = Vec::from_iter(headers.map(|name| format!("{name}: {}", values[name])));
+    let mut headers = Vec::from_iter(headers.iter().map(String::as_str));
+    headers.extend(credentials);
+    let mut body = String::new();
+    if operation.has_body() {
+        body = serde_json::Value::Object(operation.example_body()).to_string();
+    }
+    let query = match operation.id {
+        "cancelBooking" => "?explain=true&owner=ann&lock=a",
+        _ if operation.method == "GET" => "",
+        _ => "?explain=true",
+    };
+    let method = operation.method.parse().expect("it is a method");
+    world
+        .request(
+            method,
+            &(operation.address(values) + query),
+            &headers,
+            &body,
+        )
+        .await
+}
+
+const USERS: [(&str, &str); 4] = [
+    ("reader", "read *"),
+    ("locker", "lock *"),
+    ("forcer", "force *"),
+    ("ann", "admin"),
+];
+
+async fn example_values(world: &World) -> BTreeMap<&'static str, String> {
+    let token = world.post("/v1/locks/deploy/prod").await.str("token");
+    let session = world.post("/v1/sessions").await;
+    BTreeMap::from([
+        ("Lock-Token", token),
+        ("Idempotency-Key", "job-1".to_owned()),
+        ("Lock-Session", session.str("secret")),
+        ("session", session.str("session")),
+        ("member", "1".to_owned()),
+    ])
 }
 
 #[test]
 fn every_operation_is_allowed_exactly_to_users_with_the_right() {
     test(async {
         let world = World::real().await;
-        let users = [
-            add(&world, "reader", "read *").await,
-            add(&world, "locker", "lock *").await,
-            add(&world, "forcer", "force *").await,
-            add(&world, "ann", "admin").await,
-        ];
-        let token = world.post("/v1/locks/deploy/prod").await.str("token");
-        let session = world.post("/v1/sessions").await;
-        let values = BTreeMap::from([
-            ("Lock-Token", token),
-            ("Idempotency-Key", "job-1".to_owned()),
-            ("Lock-Session", session.str("secret")),
-            ("session", session.str("session")),
-            ("member", "1".to_owned()),
-        ]);
-        for operation in OPERATIONS {
-            let headers = operation.accepted_headers();
-            let headers = headers.filter(|name| operation.is_in_example(name));
-            let headers: Vec<String> = headers
-                .map(|name| format!("{name}: {}", values[name]))
-                .collect();
-            let method: Method = operation.method.parse().expect("it is a method");
-            let address = operation.address(&values);
-            let mut body = String::new();
-            if operation.has_body() {
-                body = serde_json::Value::Object(operation.example_body()).to_string();
-            }
-            for (user, is_allowed) in users.iter().zip(allowed(operation.id)) {
-                let mut headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-                headers.extend([user, "content-type: application/json"]);
-                let address = match operation.id {
-                    "cancelBooking" => format!("{address}?explain=true&owner=ann&lock=a"),
-                    _ => format!("{address}?explain=true"),
-                };
-                let is_query = method == Method::GET;
-                let address = match is_query {
-                    true => address.trim_end_matches("?explain=true"),
-                    false => &address,
-                };
-                let got = world
-                    .request(method.clone(), address, &headers, &body)
-                    .await;
+        let values = example_values(&world).await;
+        for (nth, (user, right)) in USERS.into_iter().enumerate() {
+            let key = add(&world, user, right).await;
+            for operation in OPERATIONS {
+                let got = try_example(&world, operation, &values, &[&key]).await;
                 let id = operation.id;
-                assert_eq!(is_forbidden(&got), !is_allowed, "{id} {user}: {}", got.text);
+                assert_eq!(
+                    is_forbidden(&got),
+                    !allowed(id)[nth],
+                    "{id} {user}: {}",
+                    got.text
+                );
                 assert_ne!(got.status, 401, "{id}");
+            }
+        }
+    });
+}
+
+#[test]
+fn a_signed_key_has_the_same_rights_but_for_users_until_it_ends() {
+    test(async {
+        let world = World::real().await;
+        let values = example_values(&world).await;
+        for (nth, (user, right)) in USERS.into_iter().enumerate() {
+            add(&world, user, right).await;
+            let rule = trust(&world, user, "name_claim=sub").await;
+            let orphaned = signed_key(&world, user, time_of_day());
+            world
+                .request(Method::DELETE, &format!("/v1/trust-rules/{rule}"), &[], "")
+                .await;
+            trust(&world, user, "name_claim=sub").await;
+            let expired = signed_key(&world, user, TimeOfDay::ZERO);
+            let key = signed_key(&world, user, time_of_day());
+            for operation in OPERATIONS.iter().filter(|it| !is_public_path(it.path)) {
+                let send = async |credentials: &[&str]| {
+                    try_example(&world, operation, &values, credentials).await
+                };
+                let id = operation.id;
+                let got = send(&[&key]).await;
+                // `sign_in.rs` sends these for things that exist.
+                let is_of_users = ["/v1/users", "/v1/api-keys", "/v1/trust-rules"]
+                    .iter()
+                    .any(|it| operation.path.starts_with(it));
+                match operation.method != "GET" && is_of_users || id == "removeZone" {
+                    true => assert!(got.status.is_client_error(), "{id} {user}: {}", got.text),
+                    false => assert_eq!(
+                        is_forbidden(&got),
+                        !allowed(id)[nth],
+                        "{id} {user}: {}",
+                        got.text
+                    ),
+                }
+                assert_ne!(got.status, 401, "{id}");
+                assert_eq!(send(&[&expired]).await.status, 401, "{id}");
+                assert_eq!(send(&[&orphaned]).await.status, 401, "{id}");
+                assert!(
+                    send(&[&key, "On-Behalf-Of: bob"])
+                        .await
+                        .status
+                        .is_client_error(),
+                    "{id}"
+                );
             }
         }
     });

@@ -5,10 +5,11 @@ use super::dialer::{dial_socket, within};
 use super::response_head::ResponseHead;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use percent_encoding::percent_decode_str;
+use std::ffi::OsString;
 use std::net::IpAddr;
 use std::time::Duration;
 use std::{fmt, io};
-use tenure_core::base::value_parsers::Address;
+use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tokio::net::TcpStream;
 
 /// It must not repeat the text, which may have a password.
@@ -30,6 +31,19 @@ impl fmt::Debug for ForwardProxy {
 }
 
 impl ForwardProxy {
+    /// Reads `https_proxy` or `no_proxy`. The lower-case name goes first, as in curl.
+    pub fn read_variable(
+        name: &str,
+        variable: &dyn Fn(&str) -> Option<OsString>,
+    ) -> Option<String> {
+        let values = [variable(name), variable(&name.to_uppercase())]
+            .into_iter()
+            .flatten();
+        values
+            .map(|it| trim_pasted_value(&it.to_string_lossy()).to_owned())
+            .find(|it| !it.is_empty())
+    }
+
     /// With `exceptions`, in the form of `NO_PROXY`, those hosts and loopback are reached directly.
     ///
     /// # Errors

@@ -3,7 +3,9 @@
 use super::peer_identity::intern_user_name;
 use super::{AuthenticatedUser, PeerIdentity};
 use std::net::IpAddr;
-use tenure_core::config::{KeyHash, Principal};
+use tenure_core::base::hex::to_hex;
+use tenure_core::base::token::from_hex;
+use tenure_core::config::{KeyHash, Principal, SignedProof};
 
 /// A client of another server. That server notices when its certificate becomes invalid.
 #[derive(Clone, Debug)]
@@ -27,10 +29,8 @@ impl ForwardedClient {
             Principal::Local => "local".to_owned(),
             Principal::Root => "root".to_owned(),
             Principal::Certificate(name) => name.to_owned(),
-            Principal::Key(KeyHash(hash)) => {
-                let digits = hash.map(|byte| format!("{byte:02x}"));
-                format!("key:{}", digits.concat())
-            }
+            Principal::Key(KeyHash(hash)) => format!("key:{}", to_hex(&hash)),
+            Principal::Signed(proof) => format!("signed:{}", proof.to_hex()),
             Principal::Anonymous | Principal::Itself | Principal::Server => "anonymous".to_owned(),
         };
         format!("{address} {proof}")
@@ -48,7 +48,8 @@ impl ForwardedClient {
             // No server needs to be forwarded. Version 0.2.0 may take a stranger for one.
             ("anonymous" | "server", "") => AuthenticatedUser::Anonymous,
             ("cert", name) => AuthenticatedUser::Certified(intern_user_name(name).ok()?),
-            ("key", digits) => AuthenticatedUser::Enrolled(parse_key_hash(digits)?),
+            ("key", digits) => AuthenticatedUser::Enrolled(KeyHash(from_hex(digits)?)),
+            ("signed", digits) => AuthenticatedUser::SignedIn(SignedProof::from_hex(digits)?),
             _ => return None,
         };
         Some(Self {
@@ -56,13 +57,6 @@ impl ForwardedClient {
             address: address.parse().ok()?,
         })
     }
-}
-
-fn parse_key_hash(digits: &str) -> Option<KeyHash> {
-    let (high, low) = digits.split_at_checked(32).filter(|_| digits.len() == 64)?;
-    let [high, low] = [high, low].map(|half| u128::from_str_radix(half, 16).ok());
-    let bytes = [high?.to_be_bytes(), low?.to_be_bytes()];
-    Some(KeyHash(bytes.as_flattened().try_into().ok()?))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use rustls::pki_types::CertificateDer;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use tenure_core::config::{KeyHash, Principal, check_user_name};
+use tenure_core::config::{KeyHash, Principal, SignedProof, check_user_name};
 
 /// The identity that a client has proved.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -27,6 +27,8 @@ pub enum AuthenticatedUser {
     Certified(&'static str),
     /// The owner of a certificate that counts as the API key with this hash.
     Enrolled(KeyHash),
+    /// A forwarded client that has sent a signed key.
+    SignedIn(SignedProof),
     /// The owner of a certificate that is not valid, with the reason.
     Refused(Arc<str>),
 }
@@ -41,6 +43,7 @@ impl AuthenticatedUser {
             Self::Root => Principal::Root,
             Self::Certified(name) => Principal::Certificate(name),
             Self::Enrolled(hash) => Principal::Key(*hash),
+            Self::SignedIn(proof) => Principal::Signed(*proof),
         }
     }
 }

@@ -37,7 +37,8 @@ pub(super) async fn restore_from_backup(
     let network = GroupNetwork::new(dialer, report);
     let mut losses = backup.restore_loss_warnings();
     losses.extend(backup.token_key_change_warning(&secrets));
-    let mut attempt = RestoreAttempt::new(backup.config(), &how.join, &how.forget, how.is_alone);
+    let mut attempt = RestoreAttempt::new(backup.config(), &how.join, &how.forget, how.is_alone)
+        .with_max_level(settings.max_level);
     let build = |groups| Ok(backup.into_restored_machine(&genesis, groups, how.freeze)?);
     let state = attempt.run::<StartError>(&network, &genesis, build).await?;
     for loss in losses {

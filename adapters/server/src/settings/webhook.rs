@@ -4,7 +4,8 @@ use super::resolve_path_field;
 use serde::Deserialize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use tenure_core::base::value_parsers::{Address, ParsedDuration, trim_pasted_value};
+use tenure_core::base::value_parsers::ParsedDuration;
+use tenure_http::client::url::Url;
 
 /// The default interval at which an unchanged state is repeated.
 const EVERY: Duration = Duration::from_secs(10);
@@ -33,7 +34,7 @@ impl Webhook {
         every: Option<Duration>,
     ) -> Result<Self, String> {
         let url = Url::parse(url).map_err(|reason| format!("the URL is invalid: {reason}"))?;
-        if ca_file.is_some() && !url.has_tls {
+        if ca_file.is_some() && !url.has_tls() {
             return Err("a CA file needs a URL with https://".to_owned());
         }
         let every = every.unwrap_or(EVERY);
@@ -62,64 +63,6 @@ impl Webhook {
 
     pub(crate) const fn interval(&self) -> Duration {
         self.interval
-    }
-}
-
-/// A URL of HTTP (RFC 9110, 4.2).
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub(crate) struct Url {
-    has_tls: bool,
-    address: Address,
-    /// The host, with the port if the URL names one.
-    authority: String,
-    /// The path and the query.
-    target: String,
-}
-
-impl Url {
-    fn parse(text: &str) -> Result<Self, String> {
-        let text = trim_pasted_value(text);
-        let (scheme, rest) = text.split_once("://").unwrap_or_default();
-        let (has_tls, port) = match scheme.to_ascii_lowercase().as_str() {
-            "http" => (false, 80),
-            "https" => (true, 443),
-            _ => return Err("it must begin with http:// or https://".to_owned()),
-        };
-        if !rest.bytes().all(|byte| byte.is_ascii_graphic()) {
-            return Err("it has a space or a character outside ASCII: escape it, as in %20".into());
-        }
-        // A client never sends the fragment.
-        let rest = rest.split('#').next().unwrap_or_default();
-        let (authority, target) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
-        if authority.contains('@') {
-            return Err("it has a user or a password: use a token file instead".to_owned());
-        }
-        let address = match authority.contains(':') && !authority.ends_with(']') {
-            true => Address::parse(authority),
-            false => Address::parse(&format!("{authority}:{port}")),
-        };
-        Ok(Self {
-            has_tls,
-            address: address.map_err(|error| error.to_string())?,
-            authority: authority.to_owned(),
-            target: format!("/{}", target.strip_prefix('/').unwrap_or(target)),
-        })
-    }
-
-    pub(crate) const fn has_tls(&self) -> bool {
-        self.has_tls
-    }
-
-    pub(crate) const fn address(&self) -> &Address {
-        &self.address
-    }
-
-    pub(crate) fn authority(&self) -> &str {
-        &self.authority
-    }
-
-    pub(crate) fn path_and_query(&self) -> &str {
-        &self.target
     }
 }
 
@@ -157,29 +100,5 @@ fn parse_interval(text: &str) -> Result<Duration, String> {
         Ok(span) if span.has_unit() => Ok(Duration::from_millis(span.as_ms())),
         Ok(_) => Err("`every`: the unit is missing, as in \"10s\"".to_owned()),
         Err(error) => Err(format!("`every`: {error}")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Url;
-
-    #[test]
-    fn a_url_is_an_address_a_host_and_a_target() {
-        for (text, has_tls, parts) in [
-            ("http://lb", false, ["lb:80", "lb", "/"]),
-            (" 'HTTPS://lb/a/b'\r\n", true, ["lb:443", "lb", "/a/b"]),
-            ("http://lb:81?a=b@c#d", false, ["lb:81", "lb:81", "/?a=b@c"]),
-            ("https://[::1]/", true, ["[::1]:443", "[::1]", "/"]),
-            ("http://[::1]:81//a", false, ["[::1]:81", "[::1]:81", "//a"]),
-        ] {
-            let url = Url::parse(text).expect(text);
-            let address = url.address().to_string();
-            assert_eq!(
-                [address.as_str(), url.authority(), url.path_and_query()],
-                parts
-            );
-            assert_eq!(url.has_tls(), has_tls);
-        }
     }
 }

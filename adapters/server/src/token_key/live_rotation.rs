@@ -53,6 +53,7 @@ impl KeyRotation {
     ) -> (Self, SharedKeyring) {
         let (keyring, keyrings) = watch::channel(security.build_keyring(secrets, false));
         let (shared, requests) = SharedKeyring::new(keyrings);
+        config.set_key_signer(secrets.key_signer());
         let rotation = Self {
             file: settings.token_key.path().to_owned(),
             data: settings.data.clone(),
@@ -85,7 +86,9 @@ impl KeyRotation {
 
     /// Goes to a stage of a rotation. The keys are on the disk before they are used.
     async fn advance(&mut self, request: StageRequest) -> Result<(), Stopped> {
-        let (used, file, data) = (self.secrets.clone(), self.file.clone(), self.data.clone());
+        let used = self.secrets.clone();
+        let file = self.file.clone();
+        let data = self.data.clone();
         let store = move || {
             (
                 requested_stage::store(&request, &used, &file, &data),
@@ -158,6 +161,7 @@ impl KeyRotation {
         self.sender
             .rotate_secrets(next.clone(), authorities)
             .await?;
+        self.config.set_key_signer(next.key_signer());
         let data = self.data.clone();
         let used = next.clone();
         // This fails only after a panic, which is reported.

@@ -140,7 +140,7 @@ impl GroupChange {
                 ..
             } => return Level::VERSION_0_4,
             Self::Copy {
-                step: CopyStep::ReviseApiKey { .. },
+                step: CopyStep::ReviseApiKey { .. } | CopyStep::Trust(_) | CopyStep::Untrust(_),
                 ..
             } => return Level::VERSION_0_5,
             Self::Copy { step, .. } => step.needs_upgrade(),

@@ -15,9 +15,10 @@ use crate::base::limits::API_KEY_MS_MAX;
 use crate::base::time::ClusterTime;
 use crate::config::shared::check_zone_name;
 use crate::config::{
-    Access, ApiKeyRecord, ChangeConflict, Enforcement, KeyHash, Rights, Rule, SharedConfig, Zone,
-    check_user_name,
+    Access, ApiKeyRecord, ChangeConflict, Enforcement, KeyHash, Rights, Rule, SharedConfig,
+    TrustRule, TrustRuleId, Zone, check_user_name,
 };
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::num::NonZeroU32;
@@ -88,6 +89,10 @@ pub enum CopyStep {
         /// How often admins have changed that.
         revision: u32,
     },
+    /// Add a trust rule, or replace the one with its ID.
+    Trust(Box<TrustRule>),
+    /// Remove a trust rule.
+    Untrust(TrustRuleId),
 }
 
 /// By how much an API key may outlast that of home. The times are read at different moments.
@@ -103,6 +108,8 @@ impl CopyStep {
             | Self::ApiKey { .. }
             | Self::ShortenApiKey { .. }
             | Self::ReviseApiKey { .. }
+            | Self::Trust(_)
+            | Self::Untrust(_)
             | Self::Enforce(_) => true,
             Self::RemoveGroup(_)
             | Self::Group(..)
@@ -138,7 +145,9 @@ impl CopyStep {
                 Err("an API key can last for at most ten years")
             }
             Self::ApiKey { user, .. } => check_user_name(user),
-            Self::RemoveApiKey(_)
+            Self::Trust(rule) => rule.check(),
+            Self::Untrust(_)
+            | Self::RemoveApiKey(_)
             | Self::RemoveGroup(_)
             | Self::Enforce(_)
             | Self::Done
@@ -173,6 +182,9 @@ fn first_key_missing_in<'a>(other: &Rights, rights: &'a Rights) -> Option<&'a Ap
 }
 
 fn next_removal(own: &Rights, home: &Rights) -> Option<CopyStep> {
+    if let Some(id) = home.missing_trust_rule_of(own) {
+        return Some(CopyStep::Untrust(id));
+    }
     let key = first_key_missing_in(home, own);
     key.map(|key| CopyStep::RemoveApiKey(key.hash)).or_else(|| {
         let mut rules = after_common_start(own.rules(), home.rules(), Rule::eq);
@@ -224,6 +236,13 @@ fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<
             ttl_ms: to_key_ttl_ms(key.until.since(home_time)),
             revision: key.revision,
         });
+    }
+    if let Some(rule) = home
+        .trust_rules()
+        .iter()
+        .find(|it| !own.trust_rules().contains(it))
+    {
+        return Some(CopyStep::Trust(Box::new(rule.clone())));
     }
     let enforcement = home.enforcement();
     (own.enforcement() != enforcement).then_some(CopyStep::Enforce(enforcement))
@@ -343,6 +362,8 @@ impl SharedConfig {
                 self.rights.add_api_key(user, *hash, expiry(ttl_ms), false);
             }
             CopyStep::Enforce(enforcement) => self.rights.set_enforcement(*enforcement),
+            CopyStep::Trust(rule) => self.rights.set_trust_rule(rule)?,
+            CopyStep::Untrust(id) => self.rights.remove_trust_rule(*id)?,
             CopyStep::Done => directory.copied = from,
             CopyStep::Extension(extension) => directory.extension = Some(*extension),
             CopyStep::ShortenApiKey { hash, ttl_ms } => {

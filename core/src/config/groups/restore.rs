@@ -218,6 +218,9 @@ impl HomeRestore {
         let (newest, its_time) = self.newest();
         let mut restored = self.backup.0.with_users_and_zones_of(newest);
         restored.retention = self.backup.0.retention;
+        restored
+            .rights
+            .set_withdrawn_keys(self.backup.0.rights.withdrawn_keys().to_vec());
         restored.rights.shift_key_expiries(*its_time, self.backup.1);
         for (known, _) in self.all() {
             for (id, zone) in &known.zones {

@@ -5,6 +5,7 @@ use crate::base::ids::{NodeId, Slot};
 use crate::config::{
     Access, Change, ChangeConflict, Enforcement, KeyHash, Quota, Refused, Right, Rule,
 };
+use crate::config::{TrustRule, TrustRuleId};
 use alloc::format;
 use alloc::vec;
 use core::num::NonZeroU32;
@@ -283,7 +284,7 @@ fn an_api_key_keeps_its_remaining_time_whatever_the_agreed_times_are() {
     );
 }
 
-const KINDS: u8 = 10;
+const KINDS: u8 = 12;
 
 fn users_or_zones_change(kind: u8, number: u8) -> Change {
     let (user, name) = (
@@ -329,6 +330,14 @@ fn users_or_zones_change(kind: u8, number: u8) -> Change {
             user,
             hash: KeyHash([100 + number % 3; 32]),
         },
+        10 => Change::Trust(
+            TrustRule {
+                key_ttl_ms: 1000 + u64::from(number),
+                ..TrustRule::sample(&user, number % 3)
+            }
+            .into(),
+        ),
+        11 => Change::Untrust(TrustRuleId([number % 3; 4])),
         _ => Change::Enforce([Enforcement::On, Enforcement::Off][usize::from(number % 2)]),
     }
 }
@@ -349,7 +358,9 @@ proptest! {
         let content = |it: &SharedConfig| {
             let keys = BTreeSet::from_iter(it.rights.keys().iter().map(|key| (key.hash, key.user.clone(), key.revision)));
             let rules = BTreeSet::from_iter(it.rights.rules().iter().map(|rule| rule.user.clone()));
-            (keys, rules, it.rights.enforcement(), it.zones.clone(), it.restricted.clone(), it.rates.clone())
+            let mut trusted = it.rights.trust_rules().to_vec();
+            trusted.sort_by_key(|rule| rule.id);
+            (keys, rules, trusted, it.rights.enforcement(), it.zones.clone(), it.restricted.clone(), it.rates.clone())
         };
         prop_assert_eq!(content(&perth), content(&home));
         prop_assert_eq!(perth.directory.copied, home.version().change);

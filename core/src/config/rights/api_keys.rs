@@ -1,7 +1,7 @@
 //! Adds, extends and removes API keys.
 //!
 //! A key can be added by its hash, from a file that may be older than the key's removal. So home
-//! remembers the keys that it has removed, and refuses them.
+//! remembers the keys that it has removed, and refuses them. Other groups remember them for a restore of home.
 
 use super::indexed_list::Indexed;
 use super::{KeyHash, Rights};
@@ -60,6 +60,12 @@ impl Rights {
 
     pub(in crate::config) fn set_withdrawn_keys(&mut self, keys: Vec<[u8; 8]>) {
         self.withdrawn_keys = keys.into_flattened().into();
+    }
+
+    fn append_withdrawn_keys(&mut self, keys: Vec<[u8; 8]>) {
+        let mut all = self.withdrawn_keys().to_vec();
+        all.extend(keys);
+        self.set_withdrawn_keys(all.split_off(all.len().saturating_sub(WITHDRAWN_KEYS_MAX)));
     }
 
     /// Adds an API key. It may replace all other keys of its user.
@@ -193,7 +199,7 @@ impl Rights {
         let counted = old.keys.iter().filter(|it| !has_new_key || it.until > now);
         counted
             .map(|it| it.user.as_str())
-            .filter(|it| !users.contains(it))
+            .filter(|it| !users.contains(it) && !self.has_trust_rule_for(it))
             .collect()
     }
 }
@@ -201,23 +207,29 @@ impl Rights {
 impl SharedConfig {
     /// Remembers the API keys that only `before` has, beside those that it has remembered.
     pub(crate) fn record_withdrawn_keys(&mut self, before: &Self, level: Level) {
-        if level < Level::VERSION_0_5 || !self.directory.is_home() {
-            return;
-        }
-        let rights = &mut self.rights;
-        rights
-            .withdrawn_keys
-            .clone_from(&before.rights.withdrawn_keys);
-        if rights.keys.starts_with(&before.rights.keys) {
+        if level < Level::VERSION_0_5 || self.rights.keys.starts_with(&before.rights.keys) {
             return;
         }
         let removed = before
             .rights
             .keys
             .iter()
-            .filter(|it| !rights.has_api_key(it));
-        let mut all = rights.withdrawn_keys().to_vec();
-        all.extend(removed.filter_map(|it| it.hash.0.first_chunk::<8>()));
-        rights.set_withdrawn_keys(all.split_off(all.len().saturating_sub(WITHDRAWN_KEYS_MAX)));
+            .filter(|it| !self.rights.has_api_key(it));
+        let removed = removed
+            .filter_map(|it| it.hash.0.first_chunk().copied())
+            .collect();
+        self.rights.append_withdrawn_keys(removed);
+    }
+
+    /// Adds the withdrawn keys that another group remembers.
+    pub(crate) fn merge_withdrawn_keys(&mut self, mut keys: Vec<[u8; 8]>) {
+        let present = self
+            .rights
+            .keys
+            .iter()
+            .filter_map(|it| it.hash.0.first_chunk());
+        let known = BTreeSet::from_iter(present.chain(self.rights.withdrawn_keys()));
+        keys.retain(|it| !known.contains(it));
+        self.rights.append_withdrawn_keys(keys);
     }
 }

@@ -4,7 +4,7 @@
 //! can invent such names. So a right with limits lets them take locks only if it is given to
 //! `dfs+*`.
 
-use super::{Principal, Rule, UserQuota, check_name};
+use super::{Principal, Rights, Rule, UserQuota, check_name};
 use crate::base::limits::PRINCIPAL_BYTES_MAX;
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -19,7 +19,7 @@ const AND_ITS_USERS: &str = "+*";
 pub struct Identity {
     /// What the client proved.
     pub principal: Principal,
-    /// The service's own user, for whom the service sends the request.
+    /// The service's own user, for whom the service sends the request. Also the name in a signed key.
     pub on_behalf_of: Option<Box<str>>,
 }
 
@@ -34,10 +34,28 @@ impl Identity {
     }
 
     /// Checks whether a client with this proved name can act on behalf of the user.
-    pub(crate) fn check_delegation(&self, proved: &str) -> Result<(), &'static str> {
+    pub(crate) fn check_delegation(
+        &self,
+        proved: &str,
+        rights: &Rights,
+    ) -> Result<(), &'static str> {
+        if let Principal::Signed(proof) = &self.principal {
+            let is_own_name = self
+                .on_behalf_of
+                .as_ref()
+                .is_some_and(|it| proof.is_for(it));
+            return is_own_name
+                .then_some(())
+                .ok_or("a client that has signed in cannot act on behalf of others");
+        }
         let Some(other) = &self.on_behalf_of else {
             return Ok(());
         };
+        if rights.has_trust_rule_for(proved) {
+            return Err(
+                "a user with trust rules cannot act on behalf of others: give the service a user of its own",
+            );
+        }
         check_name(other)?;
         if self.effective_name(proved).len() > PRINCIPAL_BYTES_MAX {
             return Err("the names of a service and of its user have at most 127 bytes together");

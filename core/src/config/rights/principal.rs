@@ -1,6 +1,6 @@
 //! The identity of a client, as far as the client proved it.
 
-use super::{ApiKeyRecord, ROOT, Rights, SERVER};
+use super::{ApiKeyRecord, ROOT, Rights, SERVER, SignedProof};
 use crate::base::time::ClusterTime;
 use core::fmt;
 use core::time::Duration;
@@ -59,6 +59,15 @@ pub enum Principal {
     Certificate(&'static str),
     /// The answering server itself makes the request.
     Itself,
+    /// The client has a key from a sign-in.
+    Signed(SignedProof),
+}
+
+impl Principal {
+    /// Whether it stands for an API key, stored or signed.
+    pub const fn is_api_key(&self) -> bool {
+        matches!(self, Self::Key(_) | Self::Signed(_))
+    }
 }
 
 /// The user that makes a request.
@@ -99,6 +108,15 @@ pub enum Unauthenticated {
         /// How long ago it expired.
         ago: Duration,
     },
+    /// The signed key has expired.
+    #[error("this sign-in expired {} ago: sign in again", HumanDuration(*.ago))]
+    SignInExpired {
+        /// How long ago it expired.
+        ago: Duration,
+    },
+    /// The rule of the signed key does not exist.
+    #[error("this sign-in has ended, because its trust rule was removed: sign in again")]
+    TrustRuleRemoved,
 }
 
 /// A duration for people, in the largest unit that fits.
@@ -125,7 +143,7 @@ impl Rights {
         self.find_api_key(hash)
     }
 
-    /// The user that has proved this identity, at the agreed time `now`.
+    /// The user that has proved this identity, at the agreed time `now`. Only a `KeySigner` accepts a signed key.
     pub fn authenticate(
         &self,
         principal: Principal,
@@ -139,6 +157,7 @@ impl Rights {
             Principal::Server => return Ok(User::Named(SERVER)),
             Principal::Certificate(name) => return Ok(User::Named(name)),
             Principal::Key(hash) => hash,
+            Principal::Signed(_) => return Err(Unauthenticated::UnknownKey),
         };
         let key = self.find_api_key(hash).ok_or(Unauthenticated::UnknownKey)?;
         if key.until <= now {

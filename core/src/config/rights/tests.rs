@@ -528,3 +528,4 @@ fn users_of_a_service_without_limits_can_have_limits() {
 
 mod many_users;
 mod single_keys;
+mod trust_rules;

@@ -33,6 +33,7 @@ impl Machine {
         let has_removed_user = self.record_removed_users(had);
         let has = self.shared.rights();
         let rights = has_removed_user
+            || has.missing_trust_rule_of(had).is_some()
             || had.enforcement() != has.enforcement()
             || !has.rules().starts_with(had.rules());
         let mut nodes = old.members().iter().map(|member| member.node);

@@ -9,7 +9,7 @@
 use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::{Fence, RequestId, TicketId, ZoneId};
-use crate::config::{Rights, delegating_service_of};
+use crate::config::{Rights, TrustRuleId, delegating_service_of};
 use crate::machine::Machine;
 use crate::machine::store::records::{RequestOutcome, Ticket};
 use crate::protocol::answer::{Answer, Event, Refusal};
@@ -24,7 +24,8 @@ use alloc::vec::Vec;
 /// Whether a detached claim may still be served.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(in crate::machine) enum BookingState {
-    Waiting,
+    /// If its user has signed in, it outlasts the key, but not this rule.
+    Waiting(Option<TrustRuleId>),
     /// Its user was removed, or has lost the permission.
     Forbidden,
 }
@@ -136,6 +137,7 @@ impl Machine {
         ticket.booking_state().is_some_and(|state| {
             let user = core::str::from_utf8(self.user_name(ticket.user())).unwrap_or_default();
             state == BookingState::Forbidden
+|| matches!(state, BookingState::Waiting(Some(rule)) if self.shared.rights().find_trust_rule(rule).is_none())
                 || self
                     .removed_users
                     .contains(delegating_service_of(user).as_bytes())

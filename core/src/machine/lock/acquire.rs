@@ -139,7 +139,9 @@ impl Machine {
             value: acquire.value.as_deref().map(Box::from),
             user: self.ensure_user_record(command),
             pool: PoolTerms::of(&command.principal, acquire),
-            booking: acquire.detached.then_some(BookingState::Waiting),
+            booking: acquire
+                .detached
+                .then_some(BookingState::Waiting(acquire.trust_rule)),
         }
     }
 

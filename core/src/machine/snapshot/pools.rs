@@ -6,6 +6,7 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::{
     COMMAND_BYTES_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX, SELECTOR_BYTES_MAX,
 };
+use crate::config::TrustRuleId;
 use crate::machine::Machine;
 use crate::machine::delivery::booking::{BookingName, BookingState};
 use crate::machine::lock::pool::{DeviceSweep, PoolClass, PoolTerms};
@@ -90,7 +91,14 @@ fn read_selector(from: &mut StateReader<'_>) -> ReadResult<Option<Selector>> {
 pub(super) fn write_booking_state(to: &mut StateWriter<'_>, state: Option<BookingState>) {
     if let Some(state) = state {
         to.u8(WITH_BOOKING);
-        to.bool(state == BookingState::Forbidden);
+        match state {
+            BookingState::Waiting(None) => to.u8(0),
+            BookingState::Forbidden => to.u8(1),
+            BookingState::Waiting(Some(rule)) => {
+                to.u8(2);
+                to.u32(u32::from_be_bytes(rule.0));
+            }
+        }
     }
 }
 
@@ -98,10 +106,11 @@ pub(super) fn read_booking_state(from: &mut StateReader<'_>) -> ReadResult<Optio
     if !from.skip_marker(WITH_BOOKING, SINCE)? {
         return Ok(None);
     }
-    Ok(Some(if from.bool()? {
-        BookingState::Forbidden
-    } else {
-        BookingState::Waiting
+    Ok(Some(match from.u8()? {
+        0 => BookingState::Waiting(None),
+        1 => BookingState::Forbidden,
+        2 => BookingState::Waiting(Some(TrustRuleId(from.u32()?.to_be_bytes()))),
+        other => return from.invalid_value_error(1, "the state of a booking", other.into()),
     }))
 }
 

@@ -203,6 +203,7 @@ impl Workload {
                 search_hash: None,
                 pool: None,
                 detached: false,
+                trust_rule: None,
                 value: has_value.then(|| Bytes::from(vec![c; 3])),
                 reentrant: b >> 6 != 0,
                 life: match (c >> 1) % 4 {
@@ -367,6 +368,7 @@ impl Workload {
             search_hash: None,
             pool: None,
             detached: false,
+            trust_rule: None,
             parts,
             life: Lifetime::Session,
             wait_ms: u64::from(c % 4) * 20_000,

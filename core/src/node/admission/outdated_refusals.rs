@@ -31,7 +31,9 @@ impl Node {
         stop: Option<&RejectReason>,
     ) -> Option<Sender> {
         let is_open = match stop {
-            Some(RejectReason::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey))) => {
+            Some(RejectReason::Failed(Failure::Unauthenticated(
+                Unauthenticated::UnknownKey | Unauthenticated::TrustRuleRemoved,
+            ))) => {
                 return Some(Sender::Stranger);
             }
             Some(RejectReason::Failed(Failure::Forbidden(_)) | RejectReason::Answered(_)) => true,

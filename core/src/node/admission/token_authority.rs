@@ -6,6 +6,7 @@
 
 use crate::base::ids::{SessionId, ZoneId};
 use crate::base::token::{PrivateKey, PublicKey, SignedAction};
+use crate::config::KeySigner;
 use crate::machine::Machine;
 use crate::node::input::{Proof, Token, Verify};
 use crate::protocol::answer::Grant;
@@ -71,6 +72,15 @@ impl Secrets {
     pub fn receipt_key(&self) -> PrivateKey {
         let mac = mac_with_domain(&keyed_mac(self.token_key), b"tenure/receipt/1");
         PrivateKey::new(mac.finalize().into_bytes().into())
+    }
+
+    /// Signs the API keys of those who sign in.
+    pub fn key_signer(&self) -> KeySigner {
+        KeySigner::new(
+            self.per_key()
+                .map(|it| mac_with_domain(&keyed_mac(it.token_key), b"tenure/login/1"))
+                .collect(),
+        )
     }
 
     /// Bytes for the private key of the cluster's certificate authority, which every server

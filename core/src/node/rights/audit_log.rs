@@ -77,7 +77,7 @@ pub(super) fn audit_reason_if_allowed(
         RequiredRight::Identity => return None,
         RequiredRight::Locks { verb, named, .. } => (verb, named.first().map(|key| (*key).clone())),
         RequiredRight::Everything(verb) => (verb, None),
-        RequiredRight::Secret => (Verb::Admin, None),
+        RequiredRight::Secret | RequiredRight::StoredCredential => (Verb::Admin, None),
     };
     (verb != Verb::Read).then(|| AuditReason::Allowed {
         user: user.into(),

@@ -1,6 +1,7 @@
 //! Finds the user that a client is, for the checks of rights and for the answer to `whoami`.
 
 use crate::config::{Identity, Principal, Right, Unauthenticated, User, Verb};
+use crate::node::input::Request;
 use crate::node::output::{Failure, Reply};
 use crate::node::{Node, Secrets, TokenAuthority};
 use alloc::string::String;
@@ -22,6 +23,7 @@ impl Node {
         authorities: Vec<String>,
     ) {
         self.tokens = TokenAuthority::new(secrets);
+        self.signed_keys.set_secrets(secrets);
         self.authorities = authorities;
         self.reauthorize_waiters();
     }
@@ -31,6 +33,9 @@ impl Node {
         &self,
         principal: Principal,
     ) -> Result<User<'_>, Unauthenticated> {
+        if let Principal::Signed(proof) = &principal {
+            return self.authenticate_signed(proof);
+        }
         if let Principal::Key(hash) = principal {
             let mut known = self.authorities.iter();
             if !self.authorities.is_empty() && !known.any(|one| hash.names(one)) {
@@ -39,6 +44,23 @@ impl Node {
         }
         let rights = self.machine.shared_config().rights();
         rights.authenticate(principal, self.agreed_time())
+    }
+
+    /// The name for the audit log, if a refused key proves one.
+    pub(super) fn user_of_expired_key(
+        &self,
+        request: &Request,
+        reason: Unauthenticated,
+    ) -> Option<String> {
+        let rights = self.machine.shared_config().rights();
+        let Principal::Signed(proof) = request.principal else {
+            return Some(rights.api_key_of(request.principal)?.user.clone());
+        };
+        let user = &rights.find_trust_rule(proof.rule())?.user;
+        let identity = request.identity();
+        let is_proved = reason != Unauthenticated::UnknownKey
+            && identity.check_delegation(user, rights).is_ok();
+        is_proved.then(|| identity.effective_name(user).into_owned())
     }
 
     /// The user that the client is, with the rights that rules give.

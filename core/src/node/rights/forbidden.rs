@@ -45,7 +45,10 @@ impl Forbidden {
             _ if self.zone != "default" => return self,
             DeniedTarget::Lock(key) => Some(key),
             DeniedTarget::AnyLock => None,
-            DeniedTarget::OtherLock | DeniedTarget::Cluster | DeniedTarget::LetIn => return self,
+            DeniedTarget::OtherLock
+            | DeniedTarget::Cluster
+            | DeniedTarget::LetIn
+            | DeniedTarget::Users => return self,
         };
         let permitted_here = rights.permitted_locks(&self.user, self.verb, here);
         let names: BTreeSet<&String> = rights
@@ -75,6 +78,8 @@ pub enum DeniedTarget {
     Cluster,
     /// A server that asks to become a member.
     LetIn,
+    /// Users and their permissions, for a client that has signed in.
+    Users,
 }
 
 impl fmt::Display for Forbidden {
@@ -115,6 +120,12 @@ impl fmt::Display for Forbidden {
             DeniedTarget::Cluster => {
                 let problem = format!("may not {name} what all zones share");
                 (problem, format!("{name} *"), "*")
+            }
+            DeniedTarget::Users => {
+                return write!(
+                    f,
+                    "user {user} has signed in, and so may not change users, keys or permissions: use an admin's API key, or --root"
+                );
             }
             DeniedTarget::LetIn => {
                 let detail = "only an operator with the token key can admit servers";

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 impl Node {
     /// Refuses the callers that wait with an API key which has expired. No entry marks that moment.
     pub(in crate::node) fn reauthorize_on_api_key_expiry(&mut self) {
-        if self.next_key_expiry <= self.agreed_time() {
+        if self.take_due_signed_key_expiries() || self.next_key_expiry <= self.agreed_time() {
             self.reauthorize_waiters();
         }
     }
@@ -61,8 +61,10 @@ impl Node {
                 .entry((identity, zone))
                 .or_insert_with(|| self.permitted_locks(identity, zone, Verb::Lock));
             // A conversion replaces the token of a holder, which needs the new one to release the lock.
-            if matches!(permitted, Err(Unauthenticated::Expired { .. }))
-                && self.pending.is_conversion_ticket(ticket)
+            if matches!(
+                permitted,
+                Err(Unauthenticated::Expired { .. } | Unauthenticated::SignInExpired { .. })
+            ) && self.pending.is_conversion_ticket(ticket)
             {
                 continue;
             }

@@ -28,6 +28,7 @@ mod recheck;
 mod reserved_names;
 mod revoked_watches;
 mod session_checks;
+mod signed_keys;
 
 const YEAR_MS: u64 = 365 * 24 * 3_600_000;
 

@@ -14,6 +14,7 @@
 use super::Lifetime;
 use crate::base::feature_level::Level;
 use crate::base::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
+use crate::config::TrustRuleId;
 use crate::protocol::is_default;
 use crate::protocol::lock_set::LockSet;
 use crate::protocol::pool::Pool;
@@ -57,6 +58,8 @@ macro_rules! claim_options {
             pool: Option<Box<Pool>>, since: VERSION_0_5, log: 9, native: [POOL_LABELS], hash: [];
             /// Whether the claim waits without a client, as a booking of its owner.
             detached: bool, since: VERSION_0_5, log: 10, native: [], hash: [number 30 (detached)];
+            /// The rule by which the user of a detached claim has signed in. The server sets it.
+            trust_rule: Option<TrustRuleId>, since: VERSION_0_5, log: 11, native: [], hash: [];
         }
     };
 }

@@ -3,6 +3,7 @@
 
 use super::CodecError;
 use super::field::{FieldReader, LogField, write_count};
+use crate::config::TrustRuleId;
 use crate::protocol::command::{Acquire, Lifetime, claim_options};
 use crate::protocol::is_default;
 use crate::protocol::lock_set::LockSet;
@@ -52,6 +53,16 @@ impl<T: LogField> LogOption for Option<T> {
 
     fn read_value(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
         T::read_from(from).map(Some)
+    }
+}
+
+impl LogField for TrustRuleId {
+    fn write_to(&self, to: &mut Vec<u8>) {
+        u32::from_be_bytes(self.0).write_to(to);
+    }
+
+    fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
+        u32::read_from(from).map(|it| Self(it.to_be_bytes()))
     }
 }
 

@@ -112,7 +112,6 @@ impl Handover {
     /// `NotReady::OtherGroup` if the client may learn that the zone exists. `None` if it is invalid.
     pub fn dry_run(&self) -> Option<Request> {
         let mut request = *self.request.clone()?;
-        request.principal = self.principal;
         if !request.ask.is_query() {
             let ask = Box::new(request.ask);
             let is_stale = true;

@@ -12,7 +12,7 @@ use crate::base::collections::sequence_map::SequenceMap;
 use crate::base::ids::{SessionId, ZoneId};
 use crate::base::time::HostTime;
 use crate::base::token::PublicKey;
-use crate::config::{Config, KeyHash, Principal};
+use crate::config::{Config, Identity, KeyHash, Principal};
 use crate::node::input::{ClientRequest, Request};
 use crate::node::output::{Failure, Reply};
 use crate::protocol::answer::{Answer, Refusal};
@@ -57,6 +57,9 @@ pub struct ServerConnection {
     principal: Principal,
     /// The node has answered by the API key that was sent last: it is a user's.
     is_key_valid: bool,
+    /// The name in the last signed key. It comes from the register, since the group to which a connection is
+    /// forwarded gets no `AUTHENTICATE`. The node checks it.
+    signed_name: Option<Box<str>>,
     streams: Vec<Registers>,
     stream: u32,
     open: SequenceMap<OpenRequest>,
@@ -110,7 +113,7 @@ fn bind_reply_tokens(key: &PublicKey, reply: &Reply) -> Option<Reply> {
 impl ServerConnection {
     /// Sets the principal that the transport proved. An API key takes precedence.
     pub const fn set_principal(&mut self, principal: Principal) {
-        if !matches!(self.principal, Principal::Key(_)) {
+        if !self.principal.is_api_key() {
             self.principal = principal;
         }
     }
@@ -158,7 +161,7 @@ impl ServerConnection {
     pub const fn is_anonymous(&self) -> bool {
         match self.principal {
             Principal::Anonymous => true,
-            Principal::Key(_) => !self.is_key_valid,
+            Principal::Key(_) | Principal::Signed(_) => !self.is_key_valid,
             Principal::Local
             | Principal::Root
             | Principal::Server
@@ -173,6 +176,7 @@ impl ServerConnection {
         let connection = Self {
             principal,
             is_key_valid: false,
+            signed_name: None,
             streams: Vec::new(),
             stream: 0,
             open: SequenceMap::default(),
@@ -262,7 +266,11 @@ impl ServerConnection {
         }
         let registers = self.current_stream_registers();
         let request = requests::read_request(registers, config.shared(), command.number).ok();
-        let request = request.filter(|it| self.check_session_proved(it, command.number).is_ok());
+        let mut request =
+            request.filter(|it| self.check_session_proved(it, command.number).is_ok());
+        if let Some(request) = &mut request {
+            self.set_identity_of(request);
+        }
         let handover = prologue.into_handover(zone, self.principal, request);
         self.handover = Some(Box::new(handover));
         true
@@ -388,6 +396,9 @@ impl ServerConnection {
             self.write_members_if_due(config, out);
             return Ok(());
         }
+        if let (n::PASSWORD, Param::Text(key)) = (number, command.param) {
+            self.signed_name = Identity::of_api_key(key).on_behalf_of;
+        }
         let reason = "this version does not serve it";
         let unsupported = RegisterError::new(codes::UNSUPPORTED, number, reason);
         match (n::kind(number), command.param) {
@@ -480,9 +491,9 @@ impl ServerConnection {
         if execute == n::AUTHENTICATE {
             let key = self.current_stream_registers().text(n::PASSWORD).cloned();
             let key = key.ok_or(stream_registers::missing_register(n::PASSWORD))?;
-            self.principal = Principal::Key(KeyHash::of(&key));
+            self.principal = Identity::of_api_key(&key).principal;
         }
-        request.principal = self.principal;
+        self.set_identity_of(&mut request);
         request.timing.arrived = self.arrived.map(|it| it.minus(self.forwarded_age));
         let (number, session) = (
             self.next_number,
@@ -504,6 +515,13 @@ impl ServerConnection {
         };
         self.open.insert(number, open);
         Ok(IncomingRequest { number, request })
+    }
+
+    fn set_identity_of(&self, request: &mut Request) {
+        request.principal = self.principal;
+        if matches!(self.principal, Principal::Signed(_)) && request.on_behalf_of.is_none() {
+            request.on_behalf_of.clone_from(&self.signed_name);
+        }
     }
 
     fn check_session_proved(

@@ -67,6 +67,7 @@ impl Clients {
             search_hash: claim.search.filter(|_| any.is_some()),
             pool: None,
             detached: false,
+            trust_rule: None,
             value: None,
             life,
             wait_ms: wait_of(claim.wait),

@@ -115,6 +115,8 @@ const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
         | Change::ApiKey { .. }
         | Change::SetApiKey { .. }
         | Change::RemoveApiKey { .. }
+        | Change::Trust(_)
+        | Change::Untrust(_)
         | Change::Allow(_)
         | Change::Disallow(_)
         | Change::RemoveUser(_)

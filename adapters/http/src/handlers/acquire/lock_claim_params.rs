@@ -99,6 +99,7 @@ impl ClaimParams {
             search_hash: candidates.search_hash,
             pool: candidates.pool,
             detached,
+            trust_rule: None,
             count: self.lock_count.filter(|count| *count != 1),
             value: value.cloned().map(Bytes::from),
             owner: self.owner.map(Bytes::from),

@@ -1,11 +1,11 @@
 //! Single API keys: makes one, adds it by its hash, extends it, or removes it.
 
 use crate::context::Context;
-use crate::hex::{from_hex, to_hex};
 use crate::request::credentials::KEY_PREFIX;
 use crate::request::params::{ChangeParams, requests};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use tenure_core::base::feature_level::Level;
+use tenure_core::base::hex::{from_hex, to_hex};
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::{ApiKeyRecord, Change, KeyHash, SharedConfig};
 use tenure_core::groups::check_groups_have_level_6;
@@ -78,7 +78,7 @@ pub(crate) async fn require_level_6(
 ) -> Result<(), Problem> {
     let state = context.state();
     if state.config.stored_level() < Level::VERSION_0_5 {
-        let detail = "this needs level 6: upgrade all servers, and remove their setting max_level";
+        let detail = "this needs level 6: upgrade all servers, and remove their TENURE_MAX_LEVEL";
         return Err(Problem::new(codes::NOT_READY, detail));
     }
     let checked = Box::pin(check_groups_have_level_6(&state.groups, shared)).await;

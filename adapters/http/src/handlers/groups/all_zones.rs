@@ -85,7 +85,10 @@ impl Zones {
         let (shared, _, now) = context.for_internal_query().read_config(is_stale).await?;
         let rights = shared.rights();
         let identity = context.effective_identity();
-        let user = rights.authenticate(identity.principal, now);
+        let user = context
+            .state()
+            .config
+            .authenticate(rights, identity.principal, now);
         let user = user.map_err(|why| Problem::from_failure(&Failure::Unauthenticated(why)))?;
         let name = identity.effective_name(user.name());
         let user = match user {

@@ -27,7 +27,7 @@ use tenure_core::base::limits::{
     ITEM_DELAY_MS_MAX, LIMIT_NAME_BYTES_MAX, LOCATION_BYTES_MAX, LOCK_DELAY_MS_MAX, MEMBERS_MAX,
     MOVE_PAUSE_MS_MAX, NAME_BYTES_MAX, NOTICE_MS_MAX, OWNER_BYTES_MAX, PAGE_MAX, PERMITS_MAX,
     PRINCIPAL_BYTES_MAX, PRIORITY_MAX, RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, SELECTOR_BYTES_MAX,
-    TAGS_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX, ZONE_NAME_BYTES_MAX,
+    TAGS_BYTES_MAX, TRUST_RULE_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX, ZONE_NAME_BYTES_MAX,
 };
 use tenure_core::base::token::{PublicKey, SessionText, Signature, TokenText, from_hex};
 use tenure_core::base::value_parsers::{
@@ -75,6 +75,8 @@ const LOCKS: &str = r#"{"type": "array", "minItems": 1, "maxItems": 64, "items":
     "type": "object", "additionalProperties": false, "properties": {
         "lock": {"type": "string"}, "key_values": {"type": "object"}, "mode": {"type": "string"},
         "permits": {"type": "integer"}, "capacity": {"type": "integer"}}}}"#;
+
+const TEXTS: &str = r#"{"type": "array", "items": {"type": "string"}}"#;
 
 /// The schema of an exit status, which has 32 bits with or without a sign.
 const EXIT_STATUS: &str = r#"{"type": "integer", "minimum": -2147483648, "maximum": 4294967295}"#;
@@ -132,6 +134,7 @@ macro_rules! places {
 places! {
     "ticket", Digits, "77", "A waiting claim: the `ticket` of an answer.";
     "key_id", Pattern("^([0-9a-fA-F]{2}){4,32}$"), "5f0c81d2", "The `id` or the `hash` of an API key.";
+    "rule_id", Pattern("^[0-9a-fA-F]{8}$"), "7c1e09b4", "The `id` of a trust rule.";
     "member", Digits, "3", "The number of a server.";
     "group_name", Pattern("^[a-zA-Z0-9._-]{1,64}$"), "perth", "The name of a group of servers.";
     "name", Pattern(NAME), "per-repo", "The name of a limit.";
@@ -268,6 +271,19 @@ fields! {
         "A permission: `read`, `lock` or `force` with the locks, where `*` at the end stands for the rest of a name, and `{_queue=\"deploys\", *}` for all locks with these pairs; `backup`, for saving backups; or `admin`, for everything.";
     max_locks: Option<NonZeroU32> = Parsed(parsers::parse_number_or_none, "expected a number from 1, or none"), NumberOrNone, "100",
         "The most locks that the user can hold and wait for, in each zone. Only for the permission `lock`.";
+    issuer: String = WORD, Text(TRUST_RULE_BYTES_MAX), "https://login.example", "The `iss` of the ID tokens.";
+    audience: String = WORD, Text(TRUST_RULE_BYTES_MAX), "https://locks.example", "An `aud` of the ID tokens. For people, the client ID.";
+    claims: Vec<String> = Custom(parsers::parse_texts), TextOr(TEXTS), "groups=ci",
+        "`NAME=VALUE`, or a JSON list of them. Each claim must have its value, or be a list with it. A name that begins with `/` is a JSON pointer.";
+    name_claim: String = WORD, Text(TRUST_RULE_BYTES_MAX), "sub", "The claim that names the person or job.";
+    redirect_uris: Vec<String> = Custom(parsers::parse_texts), TextOr(TEXTS), "https://locks.example/ui",
+        "For people: the address to which the provider returns them, or a JSON list. On loopback, any port matches.";
+    id_token: String = WORD, Text(BODY_BYTES_MAX), "eyJhbGci", "The ID token of a job.";
+    code: String = PLAIN, Text(BODY_BYTES_MAX), "SplxlOBeZQ", "Instead of `id_token`: the authorization code of a person. It needs all other fields but `user`.";
+    code_verifier: String = PLAIN, Text(128), "dBjftJeZ4CVP", "The secret of PKCE.";
+    nonce: String = PLAIN, Text(BODY_BYTES_MAX), "n-0S6_WzA2Mj", "The `nonce` of the authorization request.";
+    client_id: String = WORD, Text(TRUST_RULE_BYTES_MAX), "tenure", "The `client_id` of the authorization request.";
+    redirect_uri: String = WORD, Text(TRUST_RULE_BYTES_MAX), "https://locks.example/ui", "The address to which the provider returns the person.";
     for_import: bool = FLAG, Flag, "false", "Answer `not-ready` until all groups have level 6, and report the `authority`.";
     only: bool = FLAG, Flag, "true", "Invalidate the user's other API keys.";
     certificate: bool = FLAG, Flag, "false", "Return a client certificate that counts as an API key. Only with TLS.";
@@ -366,11 +382,14 @@ variants! {
 namesakes! {
     key_ttl as ttl: ParsedDuration = Parsed(|text| ParsedDuration::parse(text).ok(), "expected a duration, such as 90d"), Ttl, "60s",
         "How long the API key is valid; at most ten years. Default: a year.";
+    signed_key_ttl as ttl: ParsedDuration = Parsed(|text| ParsedDuration::parse(text).ok(), "expected a duration, such as 12h"), Ttl, "60s",
+        "How long a sign-in lasts; from `1s` to `7d`. Default: `12h`.";
+    login_user as user: String = WORD, Text(PRINCIPAL_BYTES_MAX), "ci", "Only by the trust rules of this user.";
     invite_ttl as ttl: ParsedDuration = Parsed(|text| ParsedDuration::parse(text).ok(), "expected a duration, such as 1h"), Ttl, "60s",
         "How long the invitation is valid; at most a week. Default: `1h`.";
     lock_count as count: u8 = Custom(parsers::parse_count), Number(1, CLAIM_KEYS_MAX as u64), "1",
         "With `any`: take this many of the locks at once, as one grant. Default: 1.";
-    removed_names as remove: Vec<String> = Custom(parsers::parse_names), TextOr(r#"{"type": "array", "items": {"type": "string"}}"#), "loaner",
+    removed_names as remove: Vec<String> = Custom(parsers::parse_names), TextOr(TEXTS), "loaner",
         "The names of the pairs to remove, separated by commas. In JSON also a list.";
     row_selector as selector: Selector = SELECTOR, Text(SELECTOR_BYTES_MAX), r#"kind="web""#,
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";

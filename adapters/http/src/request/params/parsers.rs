@@ -1,12 +1,12 @@
 //! Reads the values of single fields, each with its limits.
 
 use super::field_spec::FieldSpec;
-use crate::hex;
 use crate::request::field_reader::{JsonMembers, RawField};
 use crate::request::{lock_keys, willow_rule_compat};
 use crate::response::problem::Problem;
 use std::borrow::Cow;
 use std::str::FromStr;
+use tenure_core::base::hex;
 use tenure_core::base::ids::{NodeId, RequestSeq};
 use tenure_core::base::limits::{
     IDENTIFIER_BYTES_MAX, ITEM_BYTES_MAX, PERMITS_MAX, REASON_BYTES_MAX,
@@ -246,6 +246,19 @@ pub(super) fn parse_member_id(field: &FieldSpec, value: RawField<'_>) -> Result<
 pub(super) fn parse_tags(field: &FieldSpec, value: RawField<'_>) -> Result<Tags, Problem> {
     let tags = Tags::from_text(&pairs_as_text(field, value)?);
     tags.map_err(|error| Problem::bad_value(field.name(), format!("{error}. Example: team=db")))
+}
+
+/// One text, or a JSON list of them. A form may have that list as its value.
+pub(super) fn parse_texts(field: &FieldSpec, value: RawField<'_>) -> Result<Vec<String>, Problem> {
+    let text = match value.as_array_or_object() {
+        Some(json) => json.get().into(),
+        None => value.require_text(field.name())?,
+    };
+    match text.trim_start().starts_with(['[', '{']) {
+        true => serde_json::from_str(&text)
+            .map_err(|_| Problem::bad_value(field.name(), "expected a list of strings")),
+        false => Ok(vec![text.into_owned()]),
+    }
 }
 
 /// Names of pairs. `name=value` would remove nothing, so only a JSON list may have such a name.

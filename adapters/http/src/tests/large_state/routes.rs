@@ -7,6 +7,7 @@ use crate::api::route_lookup::find_operation;
 use crate::api::routes::OPERATIONS;
 use crate::context::WAIT_MARGIN;
 use crate::tests::openapi::{record_upgrade_of_groups, silent_founder};
+use crate::tests::sign_in::valid_token;
 use crate::tests::test_server::group_restore_message;
 use crate::tests::test_server::{World, config, test};
 use http::Method;
@@ -118,6 +119,13 @@ const CALLS: &[(Cost, &str)] = &[
         "PUT /v1/api-keys/5f0c81d27e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b7e4b20cd20cd?user=ann",
     ),
     (Point, "DELETE /v1/api-keys/5f0c81d2"),
+    (
+        Point,
+        "POST /v1/users/ann/trust-rules?issuer=https://login.example&audience=locks&claims=groups=ci&name_claim=sub",
+    ),
+    (Point, "GET /v1/login?redirect_uri=https://locks.example/ui"),
+    (Point, "POST /v1/login"),
+    (Sliced, "DELETE /v1/trust-rules/<id>"),
     (Point, "POST /v1/users/ann:allow?right=read%20a"),
     (Sliced, "POST /v1/users/ann:disallow?right=read%20a"),
     (Sliced, "DELETE /v1/users/ann"),
@@ -246,7 +254,11 @@ async fn call(world: &World, known: &mut Placeholders, line: &str) -> Result<&'s
     let headers = proofs.map(|(header, name)| known.fill_in(&format!("{header}: <{name}>")));
     let headers: Vec<String> = headers.collect();
     let headers: Vec<&str> = headers.iter().map(String::as_str).collect();
-    let got = world.request(method, address, &headers, "").await;
+    let body = match operation.id {
+        "signIn" => serde_json::json!({"id_token": valid_token()}).to_string(),
+        _ => String::new(),
+    };
+    let got = world.request(method, address, &headers, &body).await;
     if !got.status.is_success() {
         return Err(format!("{line}: {}", got.text));
     }

@@ -128,5 +128,7 @@ pub(in crate::machine) const fn conflict_code(conflict: ChangeConflict) -> u8 {
         ChangeConflict::OldGroups => 31,
         ChangeConflict::WithdrawnApiKey => 32,
         ChangeConflict::ForeignApiKey => 33,
+        ChangeConflict::TrustRules => 34,
+        ChangeConflict::OtherIssuer => 35,
     }
 }

@@ -1,0 +1,97 @@
+//! Adds and removes trust rules.
+
+use crate::context::Context;
+use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
+use crate::request::params::{ChangeParams, requests};
+use crate::response::json_document::documents;
+use crate::response::problem::{HandlerResult, Problem};
+use tenure_core::base::value_parsers::{ParsedDuration, trim_pasted_value};
+use tenure_core::config::{
+    Change, ClaimCondition, ConfigVersion, SharedConfig, TrustRule, TrustRuleId,
+};
+use tenure_core::node::output::Failure;
+
+requests! {
+    TrustRuleParams { issuer, audience, claims, name_claim, signed_key_ttl, redirect_uris, by }
+}
+
+documents! {
+    /// A rule by which people or jobs sign in.
+    pub struct TrustRuleBody of(rule: &TrustRule) {
+        id: String = rule.id.to_string(),
+        issuer: String = rule.issuer.clone(),
+        audience: String = rule.audience.clone(),
+        /// Each is `NAME=VALUE`.
+        claims: Vec<String> = rule.claims.iter().map(ToString::to_string).collect(),
+        name_claim: String = rule.name_claim.clone(),
+        /// How long a sign-in lasts.
+        ttl_ms: u64 = rule.key_ttl_ms,
+        /// Empty in a rule for jobs.
+        redirect_uris: Vec<String> = rule.redirect_uris.iter().cloned().collect(),
+    }
+
+    /// A trust rule that was added or updated.
+    struct NewTrustRuleBody of(mark: ConfigVersion, rule: TrustRuleId) {
+        change: u64 = mark.change.get(),
+        hash: String = format_config_hash(mark),
+        id: String = rule.to_string(),
+    }
+}
+
+pub(crate) async fn add(context: Context, fields: Box<TrustRuleParams>) -> HandlerResult {
+    let missing = |name| {
+        Problem::missing_field(
+            name,
+            "a trust rule needs `issuer`, `audience`, `claims` and `name_claim`",
+        )
+    };
+    let claims = fields.claims.ok_or_else(|| missing("claims"))?;
+    let claims: Result<_, _> = claims.iter().map(|it| ClaimCondition::parse(it)).collect();
+    let mut id = TrustRuleId::default();
+    getrandom::fill(&mut id.0).map_err(|error| {
+        tracing::error!(%error, "the system has no random numbers for a trust rule");
+        Problem::from_failure(&Failure::Busy)
+    })?;
+    let rule = TrustRule {
+        id,
+        user: context.path_name()?,
+        issuer: fields.issuer.ok_or_else(|| missing("issuer"))?,
+        audience: fields.audience.ok_or_else(|| missing("audience"))?,
+        claims: claims.map_err(|detail| Problem::bad_value("claims", detail))?,
+        name_claim: fields.name_claim.ok_or_else(|| missing("name_claim"))?,
+        key_ttl_ms: fields
+            .signed_key_ttl
+            .map_or(TrustRule::DEFAULT_KEY_TTL_MS, ParsedDuration::as_ms),
+        longest_key_ttl_ms: 0,
+        redirect_uris: fields
+            .redirect_uris
+            .iter()
+            .flatten()
+            .map(|it| trim_pasted_value(it).to_owned())
+            .collect(),
+    };
+    let change = |shared: &SharedConfig| {
+        let rule = shared.rights().as_successor(rule.clone());
+        id = rule.id;
+        Ok(Change::Trust(Box::new(rule)))
+    };
+    let (mark, slot) = context.change_config(fields.by, change).await?;
+    Ok(response_with_version_etag(
+        mark,
+        slot,
+        &NewTrustRuleBody::of(mark, id),
+    ))
+}
+
+pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> HandlerResult {
+    let detail = "expected the 8 hex digits of a trust rule's ID, as `tenure user ls` shows it";
+    let id = TrustRuleId::parse(&context.path_name()?)
+        .ok_or_else(|| Problem::bad_value("rule_id", detail))?;
+    let change = |shared: &SharedConfig| match shared.rights().find_trust_rule(id) {
+        Some(_) => Ok(Change::Untrust(id)),
+        None => Err(Problem::not_found(
+            "there is no trust rule with this ID: see `tenure user ls`",
+        )),
+    };
+    context.change_and_respond(fields.by, change).await
+}
