@@ -32,6 +32,7 @@ mod links;
 mod machines;
 mod moves;
 mod restores;
+mod sign_in;
 mod slow_clients;
 mod token_key;
 mod trust;

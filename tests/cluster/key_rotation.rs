@@ -351,8 +351,9 @@ fn one_command_rotates_and_waits_for_users_and_for_locks_with_tokens() {
     let new = run("user key ann");
     rotate(1, "such as first in zone default\n");
     cluster.release("first", holder);
-    rotate(1, "a client of ann last used an old API key");
     let holder = cluster.hold("second", &new);
+    rotate(1, "a client of ann last used an old API key");
+    run(&format!("user rm-key {old}"));
     rotate(0, "is finished");
     cluster.release("second", holder);
     rotate(0, "Nothing changed");

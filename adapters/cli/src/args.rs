@@ -45,6 +45,8 @@ pub(crate) mod time;
 mod webhook;
 mod work;
 
+pub(crate) const DEFAULT_PATIENCE: Duration = Duration::from_secs(10);
+
 /// The options for reaching the service.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct ServiceArgs {
@@ -82,16 +84,24 @@ pub(crate) fn env_var_unless_empty(variable: &'static str) -> Option<&'static st
     (!is_empty).then_some(variable)
 }
 
-/// The path of `--root`, or else that of `TENURE_ROOT`. An API key in the environment goes before
+/// The path of `--root`, or else that of `TENURE_ROOT`. An API key or ID token in the environment goes before
 /// that variable, so that a user's command never runs as an operator by accident.
 pub(crate) fn resolve_root_path(flag: Option<PathBuf>) -> Option<PathBuf> {
-    let variable = |name| std::env::var_os(name).filter(|value| !is_blank(value));
-    let path = variable("TENURE_ROOT").filter(|_| {
-        variable("TENURE_API_KEY")
-            .or(variable("TENURE_CERT"))
-            .is_none()
-    });
-    flag.or(path.map(PathBuf::from))
+    let has_user = has_credential_variable() || variable("TENURE_ID_TOKEN").is_some();
+    flag.or(variable("TENURE_ROOT")
+        .filter(|_| !has_user)
+        .map(PathBuf::from))
+}
+
+/// Whether the environment has an API key or a client certificate.
+pub(crate) fn has_credential_variable() -> bool {
+    variable("TENURE_API_KEY")
+        .or(variable("TENURE_CERT"))
+        .is_some()
+}
+
+fn variable(name: &str) -> Option<OsString> {
+    std::env::var_os(name).filter(|value| !is_blank(value))
 }
 
 /// Whether this value of the argument comes from `--zone ''`, and not from a blank variable.
@@ -112,7 +122,7 @@ impl ServiceArgs {
 
     /// How long to look for a server that answers.
     pub(crate) fn timeout(&self) -> Duration {
-        self.patience.unwrap_or(Duration::from_secs(10))
+        self.patience.unwrap_or(DEFAULT_PATIENCE)
     }
 }
 

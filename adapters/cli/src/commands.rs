@@ -151,7 +151,7 @@ Examples:
     /// List, add, change and remove the servers of the cluster.
     #[command(subcommand)]
     Member(MemberCommand),
-    /// Save an API key and the cluster's addresses for later commands.
+    /// Sign in or enter an API key, and save it for later commands.
     Login(login::LoginArgs),
     /// Delete the saved API key.
     Logout,

@@ -11,3 +11,4 @@ pub(crate) mod notes;
 pub(crate) mod probe;
 pub(crate) mod root_check;
 pub(crate) mod saved_login;
+pub(crate) mod sign_in;

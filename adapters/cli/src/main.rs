@@ -138,10 +138,15 @@ fn init_credentials(
 ) -> Result<(), Exit> {
     let zone = innermost_matches(words).try_get_one::<String>("zone");
     let has_zone = matches!(zone, Ok(Some(zone)) if !zone.is_empty());
-    match connect::credentials::init(root, explicit, has_zone || !concerns_zone(words)) {
+    let patience = innermost_matches(words)
+        .try_get_one("patience")
+        .ok()
+        .flatten()
+        .copied();
+    match connect::credentials::init(root, explicit, has_zone || !concerns_zone(words), patience) {
         // A broken file of clients must not prevent the check of the servers.
         Err(exit) if root.is_some() && words.subcommand_name() == Some("doctor") => {
-            connect::credentials::init(root, explicit, true)?;
+            connect::credentials::init(root, explicit, true, patience)?;
             output::server_log::print_warning(&exit.message);
         }
         done => done?,

@@ -28,7 +28,7 @@ use tenure_core::wire::client::ServerMessage;
 use tenure_rt::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
 use tenure_rt::{clock, lease_clock, select, spawn};
 
-mod access_warnings;
+pub(crate) mod access_warnings;
 mod background;
 mod connection;
 mod credential_file;
@@ -241,7 +241,7 @@ pub(crate) fn start(
         dialing,
         latency: LatencyMonitor::new(options.measure_every),
         listeners: options.listeners,
-        access_warnings: AccessWarnings::default(),
+        access_warnings: AccessWarnings::for_key(&options.settings.api_key.0),
         has_unchecked_default: options.has_default_endpoints,
         dev_zone,
         zone: teller_of_zone,

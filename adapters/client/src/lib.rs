@@ -46,6 +46,8 @@ mod watch;
 mod work_queue;
 
 pub use client_handle::{Client, Forced, Killed};
+#[doc(hidden)]
+pub use connection_task::access_warnings::expiry_warning;
 pub use election::{Election, Leader, Leadership, Observing};
 pub use error::Error;
 pub use guard::{Guard, NotTransferred};

@@ -38,6 +38,7 @@ pub struct Options {
     pub(crate) settings: Settings,
     pub(crate) refusal_timeout: Option<Duration>,
     pub(crate) api_key_file: Option<PathBuf>,
+    pub(crate) api_key_source: Option<fn() -> Option<String>>,
     pub(crate) certificate: Option<ClientCertificate>,
     pub(crate) routes: RouteSettings,
     pub(crate) key_poll_interval: Duration,
@@ -105,6 +106,7 @@ impl Options {
             },
             refusal_timeout: None,
             api_key_file: None,
+            api_key_source: None,
             key_poll_interval: KEY_FILE_POLL_INTERVAL,
             is_key_inherited: false,
             dialer: None,
@@ -310,6 +312,14 @@ impl Options {
             self.certificate = None;
             self.settings.api_key = ApiKey::default();
         }
+        self
+    }
+
+    /// Asks `source` for a successor of [`Self::api_key`], as [`Self::api_key_file`] reads a file. It runs
+    /// in a thread of its own.
+    #[must_use]
+    pub const fn api_key_source(mut self, source: fn() -> Option<String>) -> Self {
+        self.api_key_source = Some(source);
         self
     }
 

@@ -74,6 +74,10 @@ async def manage_cluster(admin: Shell) -> None:
     await narrow.run("acquire other", NOT_PERMITTED)
     await admin.run("user allow a//b 'lock other'")
     await narrow.run("acquire other")
+    rule = "--issuer https://issuer.invalid --audience locks --claim team=42 --name sub"
+    added = await admin.run(f"user trust a//b {rule}")
+    await admin.says("user ls", "team=42")
+    await admin.run(f"user untrust {added.split()[-1]}")
     await admin.run("user rm a//b")
     await narrow.run("acquire team/b", NOT_PERMITTED)
     await admin.run("zone add lab")

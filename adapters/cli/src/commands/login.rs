@@ -1,11 +1,13 @@
 //! `login` and `logout`: the saved API key that later commands use.
 
-use crate::args::{env_var_unless_empty, parse_endpoint, parse_http_address};
+use crate::args::{env_var_unless_empty, parse_endpoint, parse_http_address, path_parser};
 use crate::connect::credentials::describe_dial_error;
 use crate::connect::probe::{self, is_native_port};
 use crate::connect::saved_login::{
     self, LoginAddresses, SavedLogin, valid_addresses, write_private_file,
 };
+use crate::connect::sign_in::{LoginServers, browser, id_token};
+use crate::output::duration::format_duration_rounded_up;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
@@ -17,6 +19,7 @@ use std::fs;
 use std::io::{self, IsTerminal as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use tenure_client::Options;
 use tenure_client::settings::{ClientSettings, NO_API_KEY, Sources};
 use tenure_core::base::value_parsers::{Address, trim_pasted_value};
@@ -29,14 +32,29 @@ use tenure_server::client::{HttpRequest, fetch_text, send_to_host};
 
 /// The arguments of `login`.
 #[derive(Debug, Args)]
+#[command(after_help = "\
+With TENURE_ID_TOKEN (a token or @FILE), this exchanges that token. Otherwise it reads an API key from a pipe.
+On a terminal it opens your browser if a trust rule allows that, and else asks for an API key.")]
 pub(crate) struct LoginArgs {
     /// A server or load balancer: a host, HOST:PORT with either port, or a URL. If a balancer's native port is not the one after
-    /// its HTTP port, give both addresses.
-    #[arg(value_name = "ADDRESS", required = true, value_delimiter = ',', value_parser = parse_endpoint)]
+    /// its HTTP port, give both addresses. Default: the configured addresses.
+    #[arg(value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_endpoint)]
     at: Vec<String>,
     /// Zone to save for later commands. Default: that of an earlier login to this cluster.
     #[arg(long, value_name = "NAME", value_parser = parse_zone_name)]
     zone: Option<String>,
+    /// User to sign in as, if the trust rules of several match. [env: TENURE_LOGIN_USER]
+    #[arg(long, value_name = "USER")]
+    user: Option<String>,
+    /// Sign in, and save nothing but the key in this file. Repeat it to keep programs with TENURE_API_KEY=@FILE signed in.
+    #[arg(long, value_name = "FILE", value_parser = path_parser(), conflicts_with = "zone")]
+    key_file: Option<PathBuf>,
+    /// Sign in, but only print the provider's address. Use it to choose the browser yourself.
+    #[arg(long)]
+    no_browser: bool,
+    /// Ask for an API key, although you could sign in.
+    #[arg(long, conflicts_with_all = ["user", "key_file", "no_browser"])]
+    with_key: bool,
 }
 
 fn parse_zone_name(text: &str) -> Result<String, &'static str> {
@@ -44,41 +62,108 @@ fn parse_zone_name(text: &str) -> Result<String, &'static str> {
     check_zone_name(name).map(|()| name.to_owned())
 }
 
-/// Checks an API key at a server, and saves the key and the addresses of the servers.
 pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
-    let file = saved_login::path().ok_or_else(|| {
-        let message = "neither HOME nor XDG_CONFIG_HOME is an absolute path: use TENURE_API_KEY";
-        Exit::config(message)
-    })?;
-    let api_key = prompt_for_api_key()?;
-    let settings = settings_for(&api_key, &login.at).map_err(Exit::config)?;
+    let file = login
+        .key_file
+        .clone()
+        .or_else(saved_login::path)
+        .ok_or_else(|| {
+            let message =
+                "neither HOME nor XDG_CONFIG_HOME is an absolute path: use TENURE_API_KEY";
+            Exit::config(message)
+        })?;
+    let servers = LoginServers::find(&login.at, None)?.for_user(login.user.as_deref());
+    if let Some(api_key) = read_key_unless_signing_in(login).await? {
+        return check_and_save(login, &servers.addresses(), &api_key, &file).await;
+    }
+    let key = match id_token::is_set() {
+        true => id_token::exchange(&servers).await?,
+        false => browser::sign_in(&servers, !login.no_browser).await?,
+    };
+    let write = |file: &Path, text: &str| {
+        write_private_file(file, text.as_bytes())
+            .map_err(Exit::with_subject(Code::System, file.display()))
+    };
+    if login.key_file.is_some() {
+        write(&file, &key.api_key)?;
+        print::print_line(format!("Logged in as {}.", terminal_safe_text(&key.name)))?;
+    } else {
+        check_and_save(login, &servers.addresses(), &key.api_key, &file).await?;
+        if let Some(fingerprint) = id_token::fingerprint(&key.user, &key.api_key) {
+            write(
+                &file.with_file_name(id_token::FINGERPRINT_FILE),
+                &fingerprint,
+            )?;
+        }
+    }
+    print::print_line(format!(
+        "The sign-in expires in {}.",
+        format_duration_rounded_up(key.remaining_ms)
+    ))
+}
+
+/// A script that pipes in a key, even an empty one, must never wait for a browser.
+async fn read_key_unless_signing_in(login: &LoginArgs) -> Result<Option<String>, Exit> {
+    let has_option = login.no_browser || login.user.is_some() || login.key_file.is_some();
+    if !login.with_key && (has_option || id_token::is_set() || offers_browser(login).await?) {
+        return Ok(None);
+    }
+    let line = prompt_for_api_key()?;
+    let uses_browser = line.is_empty() && !login.with_key && browser::chosen_browser().is_some();
+    Ok((!uses_browser).then(|| trim_pasted_value(&line).to_owned()))
+}
+
+/// Whether a person is at the terminal, and can sign in.
+async fn offers_browser(login: &LoginArgs) -> Result<bool, Exit> {
+    if !io::stdin().is_terminal() {
+        return Ok(false);
+    }
+    let servers = LoginServers::find(&login.at, Some(Duration::ZERO))?;
+    let providers = browser::providers(&servers).await;
+    // Other addresses seldom have a trusted certificate, and their users expect the prompt.
+    if let Err(exit) = &providers
+        && servers.addresses().iter().any(|it| Options::is_https(it))
+    {
+        eprintln!("tenure: only an API key can be used: {exit}");
+    }
+    Ok(providers.is_ok_and(|it| !it.is_empty()))
+}
+
+/// Checks an API key at a server, and saves the key and the addresses of the servers.
+async fn check_and_save(
+    login: &LoginArgs,
+    addresses: &[String],
+    api_key: &str,
+    file: &Path,
+) -> Result<(), Exit> {
+    let settings = settings_for(api_key, addresses).map_err(Exit::config)?;
     let dialer = settings.dialer().ok_or_else(|| Exit::usage(NO_API_KEY))?;
-    let given = Vec::from_iter(login.at.iter().map(|it| Options::normalize_endpoint(it)));
+    let given = Vec::from_iter(addresses.iter().map(|it| Options::normalize_endpoint(it)));
     let (at, native) = split_http_and_native(&dialer, &settings, &given).await?;
-    let me: MeBody = read_body(&fetch_json(&dialer, &at, &api_key, "/v1/me").await?)?;
-    let cluster = fetch_json(&dialer, &at, &api_key, "/v1/cluster").await?;
-    let authority = fetch_authority(&dialer, &at, &api_key).await?;
+    let me: MeBody = read_body(&fetch_json(&dialer, &at, api_key, "/v1/me").await?)?;
+    let cluster = fetch_json(&dialer, &at, api_key, "/v1/cluster").await?;
+    let authority = fetch_authority(&dialer, &at, api_key).await?;
     let has_tls = authority.is_some();
     let mut servers = read_body::<ClusterBody>(&cluster)?.servers;
     servers.retain(|it| settings.discovery() != Some(false) || it.http == at);
     let is_proxy = |url: &&String| dialer.is_ingress(&Options::normalize_endpoint(url));
-    let proxy_url = login.at.iter().find(is_proxy);
+    let proxy_url = addresses.iter().find(is_proxy);
     let mut saved = if proxy_url.is_some() {
-        SavedLogin::for_proxies(&api_key, &login.at)
+        SavedLogin::for_proxies(api_key, addresses)
     } else {
         let native = endpoints_to_save(&dialer, &at, native, &servers).await;
         let http = http_addresses_to_save(&at, &servers, !native.own.is_empty());
-        SavedLogin::new(&api_key, native, &http, has_tls)
+        SavedLogin::new(api_key, native, &http, has_tls)
     };
-    saved.keep_settings_of(&file);
+    saved.keep_settings_of(file);
     if let Some(zone) = &login.zone {
         check_zone(zone, &me).map_err(|reason| Exit::new(Code::NotPermitted, reason))?;
         saved.set_zone(zone);
     }
     let curl = save_login(
-        &file,
+        file,
         &saved,
-        &api_key,
+        api_key,
         &at,
         authority.filter(|_| proxy_url.is_none()),
     )
@@ -310,6 +395,7 @@ pub(crate) fn logout() -> Result<(), Exit> {
     };
     remove_if_present(&saved_login::released_path(&file))?;
     remove_if_present(&file.with_file_name("curl"))?;
+    remove_if_present(&file.with_file_name(id_token::FINGERPRINT_FILE))?;
     Ok(remove_if_present(&file)?)
 }
 
@@ -320,13 +406,13 @@ fn remove_if_present(file: &Path) -> io::Result<()> {
     }
 }
 
-/// Reads the API key from standard input, without echo on a terminal.
+/// Reads the line with the API key from standard input, without echo on a terminal.
 fn prompt_for_api_key() -> io::Result<String> {
     let input = io::stdin();
     let mut line = String::new();
     if !input.is_terminal() {
         input.read_line(&mut line)?;
-        return Ok(trim_pasted_value(&line).to_owned());
+        return Ok(line);
     }
     eprintln!("API key (it is not shown): ");
     let before = tcgetattr(&input)?;
@@ -337,8 +423,7 @@ fn prompt_for_api_key() -> io::Result<String> {
     tcsetattr(&input, OptionalActions::Flush, &silent)?;
     let read = input.read_line(&mut line);
     tcsetattr(&input, OptionalActions::Flush, &before)?;
-    read?;
-    Ok(trim_pasted_value(&line).to_owned())
+    read.map(|_| line)
 }
 
 /// Writes the files for later commands and for curl, readable by this account only. Returns the

@@ -10,12 +10,13 @@ use crate::output::duration::{
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line, print_lines};
-use crate::output::text::{join_with, to_hex};
+use crate::output::text::join_with;
 use clap::Args;
 use serde_json::{Value, json};
 use tenure_client::{
     Fence, ItemFailure, ItemId, ItemState, ItemView, Key, QueueView, Selector, codes,
 };
+use tenure_core::base::hex::to_hex;
 use tenure_server::bodies::QueueBody;
 
 /// The arguments of `items`.

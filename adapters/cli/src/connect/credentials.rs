@@ -1,22 +1,29 @@
 //! How this process connects to the cluster, and as which user. All its connections use the same
 //! way.
 
-use crate::args::piped_secrets;
+use crate::args::{has_credential_variable, piped_secrets};
+use crate::connect::sign_in::{id_token, renewal};
 use crate::connect::{notes, saved_login};
 use crate::output::exit::{Code, Exit};
 use crate::output::suggested_commands;
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{LazyLock, OnceLock};
+use std::sync::{LazyLock, Mutex, OnceLock};
+use std::time::Duration;
 use std::{fs, io};
 use tenure_client::settings::{ClientSettings, Origin, Sources};
-use tenure_client::{Members, Options, api_key_in};
+use tenure_client::{Members, Options, api_key_in, expiry_warning};
 use tenure_core::base::ids::ClusterId;
+use tenure_core::config::{Identity, Principal, SignedKey};
 use tenure_rt::net::Dialer;
-use tenure_rt::tls::{is_key_for_tls, is_no_tls_error};
+use tenure_rt::tls::{authority_in_api_key, is_key_for_tls, is_no_tls_error};
+use tenure_rt::{clock, lock};
+use tenure_server::client::on_key_expiry;
 use tenure_server::{RootAccess, RootError};
 
 static CREDENTIALS: OnceLock<Credentials> = OnceLock::new();
+/// The key that [`api_key`] has last found, if it can change.
+static LATEST_KEY: Mutex<Option<String>> = Mutex::new(None);
 
 /// The cluster, and the identity of this process.
 #[derive(Debug, Default)]
@@ -36,16 +43,22 @@ struct Credentials {
 /// Chooses the identity of this process. With `root` it is an operator who can read the servers'
 /// token key. Otherwise it is the user of an API key, from the environment or from a file of
 /// settings, if there is one. `explicit` has the addresses that the user gave, and `has_zone` tells
-/// whether they gave a zone, or the command needs none.
-pub(crate) fn init(root: Option<&Path>, explicit: &[String], has_zone: bool) -> Result<(), Exit> {
+/// whether they gave a zone, or the command needs none. `patience` is for the exchange of an ID token.
+pub(crate) fn init(
+    root: Option<&Path>,
+    explicit: &[String],
+    has_zone: bool,
+    patience: Option<Duration>,
+) -> Result<(), Exit> {
     let access = match root {
         Some(root) => root_credentials(root, explicit, has_zone)?,
-        None => user_credentials(read_user_settings(explicit, has_zone)?),
+        None => user_credentials(read_user_settings(explicit, has_zone, patience)?),
     };
     for warning in access.settings.warnings() {
         notes::warn_once(warning);
     }
     suggested_commands::remember_default_zone(access.settings.zone().unwrap_or_default());
+    on_key_expiry(|left| notes::warn_once(&expiry_warning(signed_key().is_some(), left)));
     // A process uses one cluster, so the first call counts.
     drop(CREDENTIALS.set(access));
     Ok(())
@@ -95,16 +108,26 @@ fn root_credentials(root: &Path, explicit: &[String], has_zone: bool) -> Result<
 }
 
 /// A keeper has the settings of its wrapper, with the current content of the key's file.
-fn read_user_settings(explicit: &[String], has_zone: bool) -> Result<ClientSettings, Exit> {
+fn read_user_settings(
+    explicit: &[String],
+    has_zone: bool,
+    patience: Option<Duration>,
+) -> Result<ClientSettings, Exit> {
     if let Some(mut settings) = notes::settings() {
         if rereadable_key_file(&settings).is_some() {
             settings.reload_api_key();
         }
+        // The keepers of a busy worker end too soon for a renewal in the background.
+        renewal::renew_if_due();
         return Ok(settings);
     }
     let sources = saved_login::sources().map_err(Exit::config)?;
     let sources = sources.endpoints(explicit).key_reader(read_api_key);
-    sources.has_zone(has_zone).read().map_err(Exit::config)
+    let sources = sources.has_zone(has_zone);
+    match id_token::is_set() && !has_credential_variable() {
+        true => id_token::sign_in(sources, explicit, patience),
+        false => sources.read().map_err(Exit::config),
+    }
 }
 
 fn rereadable_key_file(settings: &ClientSettings) -> Option<&Path> {
@@ -212,10 +235,38 @@ pub(crate) fn is_cluster_authority_id(id: &str) -> bool {
 /// The API key of this process for its next connection, if it has one.
 pub(crate) fn api_key() -> Option<String> {
     let access = CREDENTIALS.get()?;
-    let read = access.api_key_file.as_deref().map(api_key_in);
-    // A file that is being replaced may be away for a moment.
-    read.and_then(Result::ok)
-        .or_else(|| access.settings.api_key().map(str::to_owned))
+    let first = access.settings.api_key()?;
+    let found = match &access.api_key_file {
+        Some(file) => api_key_in(file).ok(),
+        None => renewal::current_key().or_else(|| key_of_later_login(first)),
+    };
+    let mut latest = lock(&LATEST_KEY);
+    // A file that is being replaced may be away or incomplete for a moment.
+    *latest = found
+        .filter(|it| authority_in_api_key(it).is_some())
+        .or(latest.take());
+    Some(latest.as_deref().unwrap_or(first).to_owned())
+}
+
+/// A person who signs in again also extends the commands that are running.
+fn key_of_later_login(first: &str) -> Option<String> {
+    // The same name may sign in as another user, or at another cluster.
+    let rule_of = |key: &str| match Identity::of_api_key(key).principal {
+        Principal::Signed(proof) => Some(proof.rule()),
+        _ => None,
+    };
+    let rule = rule_of(first).filter(|_| !has_credential_variable())?;
+    saved_login::api_key()
+        .filter(|it| rule_of(it) == Some(rule) && renewal::has_same_name(it, first))
+}
+
+/// The key in use, if it is a signed one. This reads no file.
+pub(crate) fn signed_key() -> Option<SignedKey> {
+    SignedKey::parse(lock(&LATEST_KEY).as_deref().or(settings().api_key())?)
+}
+
+pub(crate) fn has_sign_in_expired() -> bool {
+    signed_key().is_some_and(|it| it.expires() <= clock::time_of_day())
 }
 
 /// The options of a client that reaches the cluster in this way.
@@ -225,11 +276,17 @@ pub(crate) fn apply_to_options(options: Options) -> Options {
         return options;
     };
     let options = options
-        .api_key(access.settings.api_key().unwrap_or_default())
+        .api_key(
+            renewal::current_key()
+                .as_deref()
+                .or(access.settings.api_key())
+                .unwrap_or_default(),
+        )
         .or_settings(&access.settings)
         .on_members(on_members)
         .on_warning(notes::warn_once);
     match &access.api_key_file {
+        _ if signed_key().is_some() => options.api_key_source(api_key),
         Some(file) => options.api_key_file(file),
         None => options,
     }

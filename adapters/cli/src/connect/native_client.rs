@@ -7,15 +7,13 @@ use std::io::IsTerminal as _;
 use std::time::Duration;
 use tenure_client::{Client, Options, TraceId};
 use tenure_core::base::token::PrivateKey;
-use tenure_core::config::key_expiry_warning;
 use tenure_rt::clock;
-use tenure_server::client::on_key_expiry;
 
 /// How long to wait silently before a notice is printed.
 pub(crate) const NOTICE_DELAY: Duration = Duration::from_secs(1);
 
 /// How long servers may refuse connections, if the user gave no patience: they may be starting.
-const REFUSED_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const REFUSED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long this process waits at its end for servers that do not answer.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -30,8 +28,8 @@ impl ServiceArgs {
             resolve_root_path(self.root.clone()).as_deref(),
             &EndpointList::flatten(&self.endpoints),
             self.given_zone().is_some(),
+            self.patience,
         )?;
-        on_key_expiry(|left| notes::warn_once(&key_expiry_warning(left)));
         credentials::warn_of_unexpected_zone(self.zone.as_deref());
         Ok(())
     }

@@ -1,10 +1,11 @@
-//! What the processes of one command have found out: the settings, the members, and the warnings that
-//! were printed.
+//! What the processes of one command have found out: the settings, the newest signed key, the members, and
+//! the warnings that were printed.
 //!
 //! `lock` and `work` share the notes with their keepers, in a file in memory. So a worker's next
 //! keeper stays with its cluster and zone although the login has changed or the configured server is
 //! gone, and repeats no warning.
 
+use crate::connect::sign_in::renewal::Renewal;
 use crate::output::server_log;
 use crate::system::anonymous_file;
 use serde::{Deserialize, Serialize};
@@ -19,6 +20,7 @@ use tenure_rt::lock;
 
 static NOTES: Mutex<Notes> = Mutex::new(Notes {
     settings: None,
+    renewal: None,
     members: None,
     warnings: BTreeSet::new(),
     file: None,
@@ -27,6 +29,7 @@ static NOTES: Mutex<Notes> = Mutex::new(Notes {
 #[derive(Default, Deserialize, Serialize)]
 struct Notes {
     settings: Option<ClientSettings>,
+    renewal: Option<Renewal>,
     members: Option<Members>,
     warnings: BTreeSet<String>,
     #[serde(skip)]
@@ -72,6 +75,16 @@ pub(super) fn settings() -> Option<ClientSettings> {
 pub(super) fn set_settings(settings: &ClientSettings) {
     let mut notes = lock(&NOTES);
     notes.settings = Some(settings.clone());
+    notes.save();
+}
+
+pub(super) fn renewal() -> Option<Renewal> {
+    lock(&NOTES).renewal.clone()
+}
+
+pub(super) fn set_renewal(renewal: Renewal) {
+    let mut notes = lock(&NOTES);
+    notes.renewal = Some(renewal);
     notes.save();
 }
 

@@ -5,9 +5,9 @@
 
 use rustix::process::geteuid;
 use serde::Deserialize;
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
@@ -248,6 +248,12 @@ pub(crate) fn path() -> Option<PathBuf> {
     Sources::of_process().login_path()
 }
 
+/// The API key in the login.
+pub(super) fn api_key() -> Option<String> {
+    let login = SavedLogin::parse(&fs::read_to_string(path()?).ok()?)?;
+    Some(login.others.get("api_key")?.as_str()?.to_owned())
+}
+
 /// The file of a released version, beside this one.
 pub(crate) fn released_path(file: &Path) -> PathBuf {
     file.with_file_name(RELEASED_FILE)
@@ -332,13 +338,10 @@ fn refresh(file: &Path, authority: Option<AuthorityId>, members: &Members) -> io
 
 /// Writes a file that only its owner can read. The file gets its name when it is complete.
 pub(crate) fn write_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let unfinished = path.with_extension(format!("{}.new", std::process::id()));
-    let mut options = OpenOptions::new();
-    let new = options.write(true).create(true).truncate(true).mode(0o600);
-    let mut file = new.open(&unfinished)?;
-    let written = file.write_all(bytes).and_then(|()| file.sync_all());
-    let renamed = written.and_then(|()| fs::rename(&unfinished, path));
-    renamed.inspect_err(|_| drop(fs::remove_file(&unfinished)))
+    let mut file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(path))?;
+    file.write_all(bytes)?;
+    file.as_file().sync_all()?;
+    Ok(file.into_temp_path().persist(path)?)
 }
 
 #[cfg(test)]

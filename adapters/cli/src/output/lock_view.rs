@@ -5,12 +5,13 @@ use crate::output::escape::terminal_safe_text;
 use crate::output::lock_fields::{
     add_mode_to_json, format_json_lock_name, format_lock_name, format_mode, format_prefix,
 };
-use crate::output::text::{format_ordinal, join_with, to_hex, utf8_lossy};
+use crate::output::text::{format_ordinal, join_with, utf8_lossy};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use tenure_client::{
     Blocker, Fence, HolderView, Key, LockView, MetadataView, SessionId, Version, WaiterView,
 };
+use tenure_core::base::hex::to_hex;
 use tenure_core::base::limits::HOLDERS_SHOWN_MAX;
 use tenure_core::protocol::key::KeyKind;
 use tenure_server::bodies::{HolderBody, LockBody};

@@ -14,10 +14,6 @@ pub(crate) fn utf8_lossy(bytes: &impl AsRef<[u8]>) -> Cow<'_, str> {
     String::from_utf8_lossy(bytes.as_ref())
 }
 
-pub(crate) fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
-}
-
 pub(crate) fn format_ordinal(position: u64) -> String {
     let ending = match (position % 10, position % 100) {
         (_, 11..=13) => "th",

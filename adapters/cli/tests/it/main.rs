@@ -35,6 +35,7 @@ mod serve;
 mod server_signals;
 mod service_manager;
 mod sharing;
+mod sign_in;
 mod suggested_commands;
 mod systemd;
 mod terminal;

@@ -164,6 +164,7 @@ impl Driver {
             match credential {
                 Credential::Certificate(certificate) => self.dialing.use_certificate(&certificate),
                 Credential::ApiKey(api_key) => {
+                    self.access_warnings.on_key_used(&api_key);
                     self.dialing.use_api_key(&api_key);
                     self.client.use_api_key(ApiKey(api_key));
                 }

@@ -6,16 +6,21 @@
 use crate::options::{Options, api_key_in};
 use crate::settings::{CertificateFiles, ClientCertificate};
 use std::future::pending;
+use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
+use tenure_core::config::SignedKey;
 use tenure_rt::clock;
 use tenure_rt::sync::watch;
 use tenure_rt::tls::authority_in_api_key;
 
 /// How long a new connection waits for the file, if the client has a key already.
 const FRESH_KEY_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// How often the file is read at most, at the end of a signed key.
+const SIGNED_KEY_POLL_MIN: Duration = Duration::from_millis(250);
 
 /// The result of a read of the file. `None` while the read runs.
 type ReadResult = watch::Receiver<Option<Result<Credential, String>>>;
@@ -32,13 +37,17 @@ pub(super) enum Credential {
 #[derive(Clone)]
 enum Source {
     ApiKey(PathBuf),
+    Function(fn() -> Option<String>),
     Certificate(CertificateFiles),
 }
 
 impl Source {
-    fn read(&self) -> std::io::Result<Credential> {
+    fn read(&self) -> io::Result<Credential> {
         match self {
             Self::ApiKey(path) => api_key_in(path).map(Credential::ApiKey),
+            Self::Function(source) => source()
+                .map(Credential::ApiKey)
+                .ok_or(io::ErrorKind::NotFound.into()),
             Self::Certificate(files) => files.read().map(Credential::Certificate),
         }
     }
@@ -61,9 +70,10 @@ impl CredentialFile {
     pub(super) fn new(options: &Options) -> Option<Self> {
         let api_key = Some(options.settings.api_key.0.clone()).filter(|it| !it.is_empty());
         Some(Self {
-            source: match &options.certificate {
-                Some(certificate) => Source::Certificate(certificate.files().clone()),
-                None => Source::ApiKey(options.api_key_file.clone()?),
+            source: match (&options.certificate, options.api_key_source) {
+                (Some(certificate), _) => Source::Certificate(certificate.files().clone()),
+                (None, Some(source)) => Source::Function(source),
+                (None, None) => Source::ApiKey(options.api_key_file.clone()?),
             },
             current: options
                 .certificate
@@ -96,7 +106,20 @@ impl CredentialFile {
 
     /// Records the key that a new connection uses. Returns whether it is another one.
     pub(super) fn on_used(&mut self, key: &Credential) -> bool {
-        self.current.replace(key.clone()).as_ref() != Some(key)
+        let is_other = self.current.replace(key.clone()).as_ref() != Some(key);
+        self.next_poll = self.next_poll.min(clock::now().plus(self.poll_delay()));
+        is_other
+    }
+
+    /// A signed key may expire within the usual interval, and a waiting claim would end with it.
+    fn poll_delay(&self) -> Duration {
+        if let Some(Credential::ApiKey(key)) = &self.current
+            && let Some(key) = SignedKey::parse(key)
+        {
+            let left = key.expires().since(clock::time_of_day());
+            return (left / 8).max(SIGNED_KEY_POLL_MIN).min(self.poll_interval);
+        }
+        self.poll_interval
     }
 
     /// Starts a read, unless one runs already.
@@ -132,7 +155,7 @@ pub(super) async fn wait_until_replaced(file: &mut Option<CredentialFile>) {
         let poll = file.poll.take().unwrap_or_else(|| file.start_read());
         let found = await_read(file.poll.insert(poll)).await.ok();
         file.poll = None;
-        file.next_poll = clock::now().plus(file.poll_interval);
+        file.next_poll = clock::now().plus(file.poll_delay());
         // A file that is being written may have a part of the key.
         let found = found.filter(
             |it| !matches!(it, Credential::ApiKey(key) if authority_in_api_key(key).is_none()),

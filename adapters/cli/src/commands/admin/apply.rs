@@ -17,6 +17,7 @@ use target_state::{PruneArgs, Target};
 use tenure_client::codes;
 
 pub(crate) mod api_key;
+mod capacity;
 mod cluster;
 mod connection;
 mod execute;
@@ -26,6 +27,7 @@ mod plan;
 mod state;
 mod target_state;
 mod toml_node;
+mod trust;
 mod values;
 
 /// How often one run makes a plan, if others change the cluster meanwhile.
@@ -75,6 +77,10 @@ async fn apply(args: &ApplyArgs) -> Result<ExitCode, Exit> {
         let steps = plan::plan(cluster.state(), target.state());
         if steps.is_empty() {
             return print_line("no changes").map(|()| ExitCode::SUCCESS);
+        }
+        capacity::check(&cluster, target.state())?;
+        if !args.dry_run {
+            execute::check_permitted(&steps)?;
         }
         print_lines(&steps)?;
         if args.dry_run {

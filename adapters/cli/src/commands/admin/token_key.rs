@@ -4,6 +4,7 @@
 use crate::args::{ServiceArgs, path_parser};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
+use crate::output::duration::format_duration_rounded_up;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print;
@@ -11,6 +12,7 @@ use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empt
 use crate::output::suggested_commands;
 use clap::Args;
 use serde_json::Value;
+use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 use tenure_server::bodies::StatusBody;
 use tenure_server::token_key::{self, RotationStep};
@@ -50,7 +52,7 @@ pub(crate) struct TokenKeyArgs {
     /// Sign with the new key. All servers must accept it already.
     #[arg(long, group = "step")]
     swap: bool,
-    /// Remove the old key. No lock or session may need it, and each user needs a new API key.
+    /// Remove the old key. No lock, session or sign-in may need it, and each user needs a new API key.
     #[arg(long, group = "step")]
     drop: bool,
     /// Force the step although servers are not ready, or locks need the old key. Use it only as a last resort: clients may lose their
@@ -245,8 +247,12 @@ fn cluster_rotation_blocker(
         .filter(|_| step != RotationStep::Add);
     let down =
         down.map(|(server, reason)| format!("server {} can't be reached ({reason})", server.id));
-    let mut up = servers.up_servers();
-    let blocked = up.find_map(|(id, status)| rotation_blocker(step, name, id, status));
+    let mut up = Vec::from_iter(servers.up_servers());
+    // A wrong file goes first, and then the longest wait.
+    up.sort_by_key(|(_, it)| (it.token_key == name, Reverse(it.older_logins_ms)));
+    let blocked = up
+        .into_iter()
+        .find_map(|(id, status)| rotation_blocker(step, name, id, status));
     let reasons = Vec::from_iter(down.into_iter().chain(blocked));
     (!reasons.is_empty()).then(|| reasons.join("; "))
 }
@@ -269,6 +275,17 @@ fn rotation_blocker(
 
 /// Why a server that signs with the new key still needs the old one.
 fn old_tokens_blocker(id: u64, status: &StatusBody) -> Option<String> {
+    let logins = status.older_logins_ms.map(|ms| {
+        format!(
+            "sign-ins from before the new key may still be in use: the last one expires in {}",
+            format_duration_rounded_up(ms)
+        )
+    });
+    let reasons = Vec::from_iter(logins.into_iter().chain(old_locks_blocker(id, status)));
+    (!reasons.is_empty()).then(|| reasons.join("; "))
+}
+
+fn old_locks_blocker(id: u64, status: &StatusBody) -> Option<String> {
     match status.older_tokens {
         Some(0) => None,
         Some(count) => {

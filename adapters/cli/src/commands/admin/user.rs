@@ -19,7 +19,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_client::codes;
-use tenure_core::config::Verb;
+use tenure_core::config::{TrustRuleId, Verb};
 use tenure_server::console::shell_quote;
 
 pub(crate) use explain_rights::explain;
@@ -29,6 +29,7 @@ mod explain_rights;
 mod permission_table;
 mod removal;
 mod single_key;
+pub(super) mod trust;
 mod whoami;
 
 /// The subcommands of `user`.
@@ -46,7 +47,7 @@ Examples:
   tenure user add ci --allow 'lock deploy/*' --allow 'read *'
   tenure user allow ci 'lock deploy/*' --max-locks 100   # repeat a permission to change its limits")]
 pub(crate) enum UserCommand {
-    /// List the users, their permissions, and when their API keys expire and were last used.
+    /// List the users, their permissions and trust rules, and when their API keys expire and were last used.
     Ls(ServiceOutputArgs),
     /// Add a user, and print the API key. The key is shown only once.
     Add {
@@ -96,7 +97,17 @@ pub(crate) enum UserCommand {
         #[command(flatten)]
         service: ServiceArgs,
     },
-    /// Remove a user with all API keys and permissions, and list the locks that the user still holds.
+    /// Let jobs or people sign in as a user with an OpenID Connect token.
+    Trust(trust::TrustArgs),
+    /// Remove a trust rule, and end its sign-ins at once.
+    Untrust {
+        /// ID of the rule, as `tenure user ls` shows it.
+        #[arg(value_parser = trust::parse_rule_id)]
+        id: TrustRuleId,
+        #[command(flatten)]
+        service: ServiceArgs,
+    },
+    /// Remove a user with all API keys, trust rules and permissions, and list the locks that the user still holds.
     Rm {
         /// Name of the user.
         #[arg(value_name = "USER")]
@@ -184,6 +195,8 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
         }
         UserCommand::ExtendKey { id, ttl, service } => single_key::extend(id, *ttl, service).await,
         UserCommand::RmKey { id, service } => single_key::remove(id, service).await,
+        UserCommand::Trust(args) => trust::add(args).await,
+        UserCommand::Untrust { id, service } => trust::remove(*id, service).await,
         UserCommand::Rm { name, service } => removal::remove_user(name, service).await,
         UserCommand::Allow {
             given,
@@ -288,15 +301,19 @@ async fn allow_extra_rights(
     Ok(())
 }
 
-/// Warns of a permission for a user without an API key, whose name may be mistyped. Patterns and
+/// Warns of a permission for a user without an API key or trust rule, whose name may be mistyped. Patterns and
 /// the users of outside certificates need no key.
 async fn warn_if_unknown_user(of: &RightArgs) {
     let name = of.name.split('+').next().unwrap_or_default();
     if name.ends_with('*') || name.starts_with("cert:") {
         return;
     }
-    let has_key =
-        |user: &Value| user["user"] == name && !array_or_empty(&user["api_keys"]).is_empty();
+    let has_key = |user: &Value| {
+        user["user"] == name
+            && ["api_keys", "trust_rules"]
+                .iter()
+                .any(|it| !array_or_empty(&user[it]).is_empty())
+    };
     if let Ok(users) = http::get(&of.service, "/v1/users").await
         && !array_or_empty(&users["users"]).iter().any(has_key)
     {

@@ -7,10 +7,11 @@ use crate::output::client_errors::tolerate_outage;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line};
-use crate::output::text::{to_hex, utf8_lossy};
+use crate::output::text::utf8_lossy;
 use clap::Args;
 use serde_json::json;
 use tenure_client::{Client, Key, Leader};
+use tenure_core::base::hex::to_hex;
 
 /// The arguments of `observe`.
 #[derive(Debug, Args)]

@@ -21,7 +21,7 @@ use crate::commands::claim::wait_notices::{
     print_holder_while_waiting, print_refusals_while_waiting,
 };
 use crate::connect::native_client::{client_options, close_client};
-use crate::connect::{lock_loss_reason, notes};
+use crate::connect::{credentials, lock_loss_reason, notes};
 use crate::output::exit::{Code, Exit};
 use crate::output::server_log;
 use crate::output::text::join_with;
@@ -284,6 +284,7 @@ impl<'a> GuardedCommand<'a> {
                             eprintln!("tenure: an operator revoked the lock: it ends in {left} s");
                         }
                     }
+                    GrantEvent::Jeopardy if credentials::has_sign_in_expired() => eprintln!("tenure: the sign-in has expired; the lock may be lost"),
                     GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
                     GrantEvent::Lost(loss) => return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await),
                 },
@@ -308,6 +309,8 @@ impl<'a> GuardedCommand<'a> {
             "an operator revoked the lock"
         } else if self.expires {
             "the time of --expires has passed"
+        } else if credentials::has_sign_in_expired() {
+            "the sign-in has expired, so the lock could not be renewed"
         } else if self.deadline.has_lease_ended() {
             "this process or its machine was suspended"
         } else {

@@ -2,12 +2,13 @@
 
 use super::connection::Connection;
 use super::state::{Fields, Item, NONE, State, label_fields};
+use super::trust;
 use super::values::{SETTINGS, format_lock, normalize};
 use crate::output::exit::Exit;
 use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};
 use jiff::{Timestamp, Unit};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_client::codes;
 use tenure_core::base::time::HostTime;
@@ -15,12 +16,15 @@ use tenure_core::config::{HOME_NAME, Verb};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::tags::Tags;
 use tenure_rt::clock;
+use tenure_server::bodies::BoundBody;
 
 pub(super) struct Cluster {
     state: State,
     /// The limits with holders or waiting claims, and the zones that [`Self::read_zone_use`] found in use.
     in_use: BTreeSet<Item>,
     withdrawn_keys: BTreeSet<String>,
+    trust_rule_ids: BTreeMap<Item, String>,
+    byte_bound: BoundBody,
     /// `None` during a rotation, when the servers take any API key.
     authority: Option<String>,
     config: Value,
@@ -42,7 +46,12 @@ impl Cluster {
             users => users?,
         };
         let clock_ms = read_body(&connection.get("/v1/server").await?["clock_ms"])?;
+        let bytes = array_or_empty(&users["bounds"])
+            .iter()
+            .find(|it| it["name"] == "bytes");
         let mut cluster = Self {
+            byte_bound: read_body(bytes.unwrap_or(&Value::Null))?,
+            trust_rule_ids: BTreeMap::new(),
             time: Timestamp::from_millisecond(clock_ms).map_err(Exit::refused)?,
             read_at: clock::now(),
             state: State::from([(Item::Settings, read_fields(&config, &SETTINGS)?)]),
@@ -109,17 +118,25 @@ impl Cluster {
         let user = str_or_empty(&body["user"]);
         for right in array_or_empty(&body["rights"]) {
             let [verb, locks, zone] = ["verb", "locks", "zone"].map(|it| str_or_empty(&right[it]));
-            let (zone, text) = match Verb::named(verb).is_some_and(Verb::is_cluster_wide) {
-                true => (None, verb.into()),
-                false => (Some(zone.into()), format!("{verb} {locks}")),
+            let is_in_zone = !Verb::named(verb).is_some_and(Verb::is_cluster_wide);
+            let text = match is_in_zone {
+                true => format!("{verb} {locks}"),
+                false => verb.into(),
             };
             let item = Item::Permission {
                 user: user.into(),
-                zone,
+                zone: is_in_zone.then(|| zone.into()),
                 text,
             };
             let fields = read_fields(right, item.quota_names())?;
             self.state.insert(item, fields);
+        }
+        for body in array_or_empty(&body["trust_rules"]) {
+            let rule = trust::rule_of_body(user, read_body(body)?)?;
+            self.trust_rule_ids
+                .insert(trust::item_of(&rule), read_body(&body["id"])?);
+            self.state
+                .insert(trust::item_of(&rule), trust::fields_of(&rule));
         }
         for key in array_or_empty(&body["api_keys"]) {
             // Servers report only the time left. Neither result depends on the moment of the request.
@@ -160,6 +177,15 @@ impl Cluster {
 
     pub(super) const fn state(&self) -> &State {
         &self.state
+    }
+
+    pub(super) const fn byte_bound(&self) -> &BoundBody {
+        &self.byte_bound
+    }
+
+    /// Empty if the cluster lacks this rule.
+    pub(super) fn trust_rule_id(&self, item: &Item) -> &str {
+        self.trust_rule_ids.get(item).map_or("", String::as_str)
     }
 
     pub(super) fn now(&self) -> Timestamp {

@@ -49,7 +49,8 @@ impl Connection {
         query: &str,
     ) -> Result<Vec<Value>, Exit> {
         let first = format!("/v1/{scope}/{name}?limit={PAGE_MAX}{query}");
-        let (mut rows, mut path) = (Vec::new(), first.clone());
+        let mut rows = Vec::new();
+        let mut path = first.clone();
         loop {
             let page = self.get(&path).await?;
             rows.extend_from_slice(array_or_empty(&page[name]));

@@ -7,17 +7,38 @@ use super::state::{Fields, Item, NONE, key_expiry};
 use crate::args::ServiceArgs;
 use crate::args::holder_name::operator_name;
 use crate::commands::admin::history_deletion::confirm_deletion;
+use crate::commands::admin::user::trust::{rule_form, rules_path};
+use crate::connect::credentials;
 use crate::connect::http::{HttpRequest, percent_encode};
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
 use crate::output::text::join_with;
-use jiff::Timestamp;
 
 /// Requests to one route, one for each form.
 struct Requests {
     method: &'static str,
     path: String,
     forms: Vec<Fields>,
+}
+
+/// The servers refuse these steps to a caller who has signed in, but only after the earlier ones.
+pub(super) fn check_permitted(steps: &[Step<'_>]) -> Result<(), Exit> {
+    let refused = steps.iter().find(|step| match step.item {
+        Item::Permission { .. } | Item::Key { .. } | Item::Trust { .. } => true,
+        Item::Settings => step.changes("rights"),
+        Item::Zone { .. } => step.new.is_none(),
+        Item::Limit { .. } | Item::Labels { .. } => false,
+    });
+    match refused.filter(|_| credentials::signed_key().is_some()) {
+        Some(step) => Err(Exit::new(
+            Code::NotPermitted,
+            format!(
+                "{}: a sign-in cannot change users or `rights`, or remove a zone: use an admin's API key, or --root",
+                step.item
+            ),
+        )),
+        None => Ok(()),
+    }
 }
 
 /// Asks a person before a setting deletes history, as `config set` does.
@@ -35,10 +56,11 @@ pub(super) async fn execute(
     cluster: &Cluster,
     connection: &mut Connection,
 ) -> Result<(), Exit> {
-    let (mut change, by) = (cluster.change()?, operator_name());
+    let mut change = cluster.change()?;
+    let by = operator_name();
     for step in steps {
         let is_config = !matches!(step.item, Item::Limit { .. } | Item::Labels { .. });
-        let requests = requests_for(step, cluster.now());
+        let requests = requests_for(step, cluster);
         for fields in &requests.forms {
             let mut form = borrow_pairs(fields);
             form.extend(is_config.then_some(("by", by.as_str())));
@@ -83,65 +105,66 @@ fn changed_fields(step: &Step<'_>) -> Fields {
     fields
 }
 
-fn requests_for(step: &Step<'_>, now: Timestamp) -> Requests {
+fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
     let mut form = changed_fields(step);
     let method = if step.new.is_some() { "PUT" } else { "DELETE" };
-    let (method, path, forms) = match step.item {
+    let requests = |method, path, forms| Requests {
+        method,
+        path,
+        forms,
+    };
+    match step.item {
         Item::Settings => {
             let each = form.into_iter().map(|it| Fields::from([it]));
-            ("PATCH", "/v1/config".into(), each.collect())
+            requests("PATCH", "/v1/config".into(), each.collect())
         }
         Item::Zone { zone } => {
             // These need requests of their own. The first request creates the zone.
             let [group, rate] = ["group", "rate"].map(|it| Some([form.remove_entry(it)?].into()));
             let forms = [group, Some(form), rate].into_iter().flatten();
-            (method, format!("/v1/zones/{zone}"), forms.collect())
+            requests(method, format!("/v1/zones/{zone}"), forms.collect())
         }
         Item::Limit { zone, name } => {
-            let path = format!(
-                "/v1/zones/{zone}/limits/{}",
-                name.replace('/', "/overrides/")
-            );
-            (method, path, vec![step.new.cloned().unwrap_or_default()])
+            let name = name.replace('/', "/overrides/");
+            let path = format!("/v1/zones/{zone}/limits/{name}");
+            requests(method, path, vec![step.new.cloned().unwrap_or_default()])
         }
         Item::Labels { zone, lock } => {
+            let post = |verb: &str, name: &str, labels: &Fields| {
+                let lock = percent_encode(lock);
+                let path = format!("/v1/zones/{zone}/locks/-:{verb}?name={lock}");
+                let form = [(name.into(), join_with(labels.values(), ", "))];
+                requests("POST", path, vec![form.into()])
+            };
             let new = step.new.cloned().unwrap_or_default();
             let mut old = step.old.into_iter().flat_map(Fields::keys);
             // An addition keeps a label that another client has just set.
-            let (verb, name, labels) = match old.all(|it| new.contains_key(it)) {
-                true => ("label", "set", form),
-                false => ("write", "labels", new),
-            };
-            let lock = percent_encode(lock);
-            let path = format!("/v1/zones/{zone}/locks/-:{verb}?name={lock}");
-            let form = [(name.into(), join_with(labels.values(), ", "))];
-            ("POST", path, vec![form.into()])
+            match old.all(|it| new.contains_key(it)) {
+                true => post("label", "set", &form),
+                false => post("write", "labels", &new),
+            }
         }
         Item::Permission { user, zone, text } => {
             form.insert("right".into(), text.clone());
             form.extend(zone.clone().map(|it| ("zone".into(), it)));
             let verb = step.new.map_or("disallow", |_| "allow");
-            (
-                "POST",
-                format!("/v1/users/{}:{verb}", percent_encode(user)),
-                vec![form],
-            )
+            let path = format!("/v1/users/{}:{verb}", percent_encode(user));
+            requests("POST", path, vec![form])
         }
         Item::Key { user, id } => {
             if let Some(key) = step.new {
-                let ttl_ms = key_expiry(key).duration_since(now).as_millis().max(1);
-                form = [
-                    ("user".into(), user.clone()),
-                    ("ttl".into(), format!("{ttl_ms}ms")),
-                ]
-                .into();
+                let ttl = key_expiry(key).duration_since(cluster.now());
+                let ttl = format!("{}ms", ttl.as_millis().max(1));
+                form = [("user".into(), user.clone()), ("ttl".into(), ttl)].into();
             }
-            (method, format!("/v1/api-keys/{id}"), vec![form])
+            requests(method, format!("/v1/api-keys/{id}"), vec![form])
         }
-    };
-    Requests {
-        method,
-        path,
-        forms,
+        Item::Trust { user, tokens } => {
+            let id = cluster.trust_rule_id(step.item);
+            match step.new.map(|it| tokens.to_rule(user, it)) {
+                Some(rule) => requests("POST", rules_path(user), vec![rule_form(&rule)]),
+                None => requests(method, format!("/v1/trust-rules/{id}"), vec![form]),
+            }
+        }
     }
 }

@@ -4,6 +4,7 @@ use super::cluster::Cluster;
 use super::connection::Connection;
 use super::file::LAST_LINE;
 use super::state::{DEFAULT_ZONE, Fields, Item, State, key_expiry};
+use super::values::format_ms;
 use crate::args::ServiceArgs;
 use crate::output::exit::Exit;
 use crate::output::print::print_line;
@@ -11,6 +12,7 @@ use crate::output::text::join_with;
 use jiff::Timestamp;
 use std::collections::BTreeMap;
 use tenure_core::base::value_parsers::has_invisible_char;
+use tenure_core::config::TrustRule;
 
 pub(crate) async fn run(service: &ServiceArgs) -> Result<(), Exit> {
     let cluster = Cluster::read(&mut Connection::to_home(service).await?).await?;
@@ -59,6 +61,10 @@ fn format_state(state: &State) -> String {
                 };
                 lists.entry((user, "allow")).or_default().push(entry);
             }
+            Item::Trust { user, tokens } => {
+                let entry = format_trust_rule(&tokens.to_rule(user, fields));
+                lists.entry((user, "trust")).or_default().push(entry);
+            }
             Item::Key { user, id } => {
                 let entry = format_key(id, key_expiry(fields));
                 lists.entry((user, "keys")).or_default().push(entry);
@@ -79,6 +85,31 @@ fn format_state(state: &State) -> String {
 pub(super) fn format_key(id: &str, expires: Timestamp) -> String {
     let expires = expires.to_string().replace("T00:00:00Z", "");
     format!("{{ id = \"{id}\", expires = {expires} }}")
+}
+
+fn format_trust_rule(rule: &TrustRule) -> String {
+    let mut claims = BTreeMap::<String, Vec<String>>::new();
+    for claim in rule.claims.iter().map(ToString::to_string) {
+        let (name, value) = claim.split_once('=').unwrap_or_default();
+        claims.entry(key(name)).or_default().push(quote(value));
+    }
+    let claims = claims.iter().map(|(name, values)| match &values[..] {
+        [value] => format!("{name} = {value}"),
+        _ => format!("{name} = [{}]", values.join(", ")),
+    });
+    let mut entry = format!(
+        "issuer = {}, audience = {}, claims = {{ {} }}, name = {}, ttl = {}",
+        quote(&rule.issuer),
+        quote(&rule.audience),
+        join_with(claims, ", "),
+        quote(&rule.name_claim),
+        quote(&format_ms(rule.key_ttl_ms))
+    );
+    if rule.is_for_people() {
+        let redirects = rule.redirect_uris.iter().map(|it| quote(it));
+        entry += &format!(", redirects = [{}]", join_with(redirects, ", "));
+    }
+    format!("{{ {entry} }}")
 }
 
 fn inline_fields(fields: &Fields) -> String {

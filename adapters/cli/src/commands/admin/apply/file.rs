@@ -2,6 +2,7 @@
 
 use super::state::{DEFAULT_ZONE, Fields, Item, State, label_fields};
 use super::toml_node::{Mistake, Node};
+use super::trust;
 use super::values::{SETTINGS, format_lock, normalize, parse_permission};
 use crate::args::parse_lock_name;
 use crate::output::escape::terminal_safe_text;
@@ -148,10 +149,14 @@ impl StateFile {
     }
 
     fn read_user(&mut self, user: Node<'_>) -> Result<(), Mistake> {
-        for list in user.fields(&["allow", "keys"])? {
+        for list in user.fields(&["allow", "keys", "trust"])? {
             for node in list.elements() {
                 match list.name() {
                     "allow" => self.read_permission(user.name().into(), node)?,
+                    "trust" => {
+                        let rule = trust::rule_of_table(user.name(), node)?;
+                        self.add(node, trust::item_of(&rule), trust::fields_of(&rule))?;
+                    }
                     _ => self.read_key(user.name().into(), node)?,
                 }
             }
@@ -160,13 +165,12 @@ impl StateFile {
     }
 
     fn read_permission(&mut self, user: String, node: Node<'_>) -> Result<(), Mistake> {
-        let (mut fields, text) = match node.is_table() {
-            true => (
-                read_fields(node, &["zone", "max_locks", "rate"], &["permission"])?,
-                node.require("permission")?,
-            ),
-            false => (Fields::new(), node),
-        };
+        let mut fields = Fields::new();
+        let mut text = node;
+        if node.is_table() {
+            fields = read_fields(node, &["zone", "max_locks", "rate"], &["permission"])?;
+            text = node.require("permission")?;
+        }
         let right = text.parse(parse_permission)?;
         let mut text = right.verb.name().to_owned();
         let mut zone = fields.remove("zone");

@@ -13,7 +13,7 @@ pub(super) struct Step<'a> {
     pub(super) new: Option<&'a Fields>,
 }
 
-/// The order of steps. Old keys go before permissions come, and new keys come after permissions go.
+/// The order of steps. Old keys and trust rules go before permissions come, and new ones come after permissions go.
 /// Permissions come before others go, so that a holder whom both states allow can always renew.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
 enum Phase {
@@ -21,6 +21,8 @@ enum Phase {
     /// must happen to a user who leaves, and to no other.
     BeforeLastKey,
     RemoveKey,
+    /// While a user has a trust rule, its keys cannot act on behalf of others. So rules go after keys, and come before them.
+    RemoveTrust,
     SetZone,
     RemoveOverride,
     /// Two limits cannot have the same group, so the old one goes first.
@@ -31,6 +33,7 @@ enum Phase {
     Allow,
     Disallow,
     DisallowUsersOfService,
+    SetTrust,
     SetKey,
     /// `rights = "on"` needs all permissions and keys.
     Settings,
@@ -44,7 +47,8 @@ pub(super) fn plan<'a>(from: &'a State, to: &'a State) -> Vec<Step<'a>> {
     };
     let mut steps = Vec::new();
     for item in BTreeSet::from_iter(from.keys().chain(to.keys())) {
-        let (mut old, new) = (from.get(item), to.get(item));
+        let mut old = from.get(item);
+        let new = to.get(item);
         if is_replaced(item) || item.parent().is_some_and(|it| is_replaced(&it)) {
             steps.push(Step {
                 item,
@@ -55,7 +59,8 @@ pub(super) fn plan<'a>(from: &'a State, to: &'a State) -> Vec<Step<'a>> {
         steps.push(Step { item, old, new });
     }
     steps.retain(|step| step.old != step.new);
-    let (before, after) = (Users::of(from), Users::of(to));
+    let before = Users::of(from);
+    let after = Users::of(to);
     steps.sort_by_cached_key(|step| step.phase(&before, &after));
     steps
 }
@@ -64,6 +69,7 @@ pub(super) fn plan<'a>(from: &'a State, to: &'a State) -> Vec<Step<'a>> {
 struct Users<'a> {
     with_key: BTreeSet<&'a String>,
     with_permission: BTreeSet<&'a String>,
+    with_trust: BTreeSet<&'a String>,
 }
 
 impl<'a> Users<'a> {
@@ -73,6 +79,7 @@ impl<'a> Users<'a> {
             match item {
                 Item::Key { user, .. } => users.with_key.insert(user),
                 Item::Permission { user, .. } => users.with_permission.insert(user),
+                Item::Trust { user, .. } => users.with_trust.insert(user),
                 _ => continue,
             };
         }
@@ -82,10 +89,16 @@ impl<'a> Users<'a> {
 
 impl Step<'_> {
     fn phase(&self, before: &Users<'_>, after: &Users<'_>) -> Phase {
-        let loses_all_keys = |it| before.with_key.contains(it) && !after.with_key.contains(it);
+        let loses_all_keys = |it| {
+            before.with_key.contains(it)
+                && !after.with_key.contains(it)
+                && !after.with_trust.contains(it)
+        };
         let has_only_keys =
             |it| before.with_key.contains(it) && !before.with_permission.contains(it);
         match (self.item, self.new.is_some()) {
+            (Item::Trust { .. }, true) => Phase::SetTrust,
+            (Item::Trust { .. }, false) => Phase::RemoveTrust,
             (Item::Settings, _) => Phase::Settings,
             (Item::Zone { .. }, true) => Phase::SetZone,
             (Item::Zone { .. }, false) => Phase::RemoveZone,

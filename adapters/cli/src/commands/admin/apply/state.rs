@@ -1,5 +1,6 @@
 //! What a file says or a cluster has, in one form that can be compared.
 
+use super::trust::TrustMatch;
 use crate::output::escape::terminal_safe_text;
 use jiff::Timestamp;
 use std::collections::BTreeMap;
@@ -41,6 +42,10 @@ pub(super) enum Item {
     Key {
         user: String,
         id: String,
+    },
+    Trust {
+        user: String,
+        tokens: TrustMatch,
     },
 }
 
@@ -86,6 +91,7 @@ impl fmt::Display for Item {
                 None => format!("permission '{text}' of {user}"),
             },
             Self::Key { user, id } => format!("key {id:.8} of {user}"),
+            Self::Trust { user, tokens } => format!("trust rule of {user} for {tokens}"),
         }))
     }
 }

@@ -17,7 +17,7 @@ const OUTAGES_MAX: SignedDuration = SignedDuration::from_hours(24);
 
 #[derive(Debug, Args)]
 pub(super) struct PruneArgs {
-    /// Also remove the users, permissions, API keys, quotas, limits and labels that the file omits.
+    /// Also remove the users, permissions, API keys, trust rules, quotas, limits and labels that the file omits.
     #[arg(long)]
     prune: bool,
     /// Let --prune remove this zone, which must be draining. May be repeated.
@@ -91,7 +91,9 @@ impl<'a> Target<'a> {
             .filter(|it| !named.contains_key(it.0))
         {
             let is_kept = |it: Item| !named.contains_key(&it) && target.state.contains_key(&it);
-            if prune.is_on() && !item.parent().is_some_and(is_kept) {
+            // A rule that was deleted from the file must not silently go on admitting people.
+            let is_trust = matches!(item, Item::Trust { .. });
+            if is_trust || prune.is_on() && !item.parent().is_some_and(is_kept) {
                 let Some(option) = prune.missing_option(item, cluster) else {
                     continue;
                 };
@@ -153,7 +155,8 @@ impl<'a> Target<'a> {
     /// Whether a key of the file is added or extended. None is shortened, since an operator may have
     /// extended it in an emergency.
     fn takes_key(&mut self, item: &Item, id: &str, key: &Fields) -> bool {
-        let (now, new) = (self.cluster.now(), key_expiry(key));
+        let now = self.cluster.now();
+        let new = key_expiry(key);
         let warning = match self.cluster.state().get(item).map(key_expiry) {
             None if self.cluster.is_withdrawn(id) => {
                 "was withdrawn, and is skipped: remove it from the file"

@@ -71,14 +71,14 @@ fn bound<T: FromStr + ToString>(text: &str) -> Option<String> {
     number.or_else(|| is_unbounded_keyword(text).then(|| NONE.into()))
 }
 
-fn parse_ms(text: &str) -> Result<u64, String> {
+pub(super) fn parse_ms(text: &str) -> Result<u64, String> {
     match ParsedDuration::parse(text).map_err(|error| error.to_string())? {
         time if time.has_unit() => Ok(time.as_ms()),
         _ => Err("the time needs a unit, such as \"500ms\" or \"30d\"".into()),
     }
 }
 
-fn format_ms(ms: u64) -> String {
+pub(super) fn format_ms(ms: u64) -> String {
     let units = [
         (86_400_000, "d"),
         (3_600_000, "h"),

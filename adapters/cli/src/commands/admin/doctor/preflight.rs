@@ -78,7 +78,7 @@ async fn find_start_error(settings: &Settings) -> Option<String> {
 /// Lets this process connect like that server would, with its token key or its invitation.
 fn init_server_credentials(file: &Path, settings: &Settings) {
     if settings.token_key.path().exists() {
-        if let Err(error) = credentials::init(Some(file), &[], true) {
+        if let Err(error) = credentials::init(Some(file), &[], true, None) {
             tracing::debug!(%error, "the servers are asked without TLS");
         }
     } else if let ClusterSource::Join(join) = &settings.origin
@@ -90,7 +90,8 @@ fn init_server_credentials(file: &Path, settings: &Settings) {
 }
 
 fn check_token_key(settings: &Settings) -> Check {
-    let (group, data) = ("token key", &settings.data);
+    let group = "token key";
+    let data = &settings.data;
     let is_shared = matches!(&settings.origin, ClusterSource::Hosts(it) if it.members().len() > 1);
     let path = match &settings.token_key {
         TokenKeyLocation::Own(path) if !is_shared && !path.exists() && is_first_start(data) => {
@@ -99,7 +100,8 @@ fn check_token_key(settings: &Settings) -> Check {
         }
         TokenKeyLocation::Own(path) | TokenKeyLocation::Shared(path) => path,
     };
-    let (name, shared) = (path.display(), TokenKeyLocation::Shared(path.clone()));
+    let name = path.display();
+    let shared = TokenKeyLocation::Shared(path.clone());
     let key = match token_key::load(&shared) {
         Ok(key) => key,
         Err(error) => {

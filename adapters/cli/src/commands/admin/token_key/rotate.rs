@@ -8,11 +8,13 @@ use crate::args::resolve_root_path;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::connect::http::{self, HttpRequest};
+use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::print_line;
 use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
 use crate::output::suggested_commands::complete_commands_in_message;
+use std::cmp::Reverse;
 use std::path::Path;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
@@ -74,7 +76,7 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
         read_body::<UsersBody>(&users)?
             .users
             .iter()
-            .filter_map(old_key_in_use_message),
+            .flat_map(old_keys_in_use_messages),
     );
     servers = fetch_servers(&home, timeout).await?;
     if !args.lose_locks {
@@ -207,28 +209,32 @@ impl Rotation {
         Ok(())
     }
 
-    /// A message for each group whose locks may need the old key.
+    /// A message for each group whose locks or sign-ins may need the old key.
     fn describe_old_tokens(&self, servers: &[Server]) -> Vec<String> {
         let describe = |it: &Server| {
             let reason = old_tokens_blocker(it.status.id, &it.status)?;
             (self.stage_of(it) != Some(Dropped)).then(|| format!("in group {}, {reason}", it.group))
         };
         let groups = servers.chunk_by(|one, next| one.group == next.group);
-        Vec::from_iter(groups.filter_map(|group| group.iter().find_map(describe)))
+        Vec::from_iter(groups.filter_map(|group| {
+            let blocked = group.iter().filter(|it| describe(it).is_some());
+            describe(blocked.min_by_key(|it| Reverse(it.status.older_logins_ms))?)
+        }))
     }
 }
 
-/// That a user has a new API key does not mean that its clients have it.
-fn old_key_in_use_message(user: &UserBody) -> Option<String> {
-    let used = user
+/// That one client of a user has a new API key does not mean that all have it. Only the operator knows.
+fn old_keys_in_use_messages(user: &UserBody) -> Vec<String> {
+    let old = user
         .api_keys
         .iter()
-        .filter(|it| it.remaining_ms > 0 && it.idle_ms.is_some());
-    let last = used.min_by_key(|it| it.idle_ms).filter(|it| it.old)?;
-    Some(format!(
-        "a client of {} last used an old API key: let it use a new one, or run `tenure user rm-key {}`",
-        user.user, last.hash
-    ))
+        .filter(|it| it.old && !it.revoked && it.remaining_ms > 0);
+    Vec::from_iter(old.filter_map(|key| {
+        Some(format!(
+            "a client of {} last used an old API key {} ago: when all its clients have a new one, run `tenure user rm-key {}`",
+            user.user, format_duration(key.idle_ms?), key.hash
+        ))
+    }))
 }
 
 impl Server {

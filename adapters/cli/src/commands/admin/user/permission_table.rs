@@ -1,5 +1,6 @@
 //! The table of users that `user ls` and `whoami` print, with one permission in each row.
 
+use super::trust;
 use crate::connect::credentials;
 use crate::output::duration::{format_duration, format_optional_duration};
 use crate::output::exit::Exit;
@@ -31,10 +32,8 @@ pub(super) fn print_users(users: &Value) -> Result<(), Exit> {
         ))?;
     }
     let rows = array_or_empty(&users["users"]).iter().flat_map(|user| {
-        let mut key_cells = [format_api_key, format_last_use, |key: &Value| {
-            safe_json_text(&key["hash"])
-        }]
-        .map(|format| join_with(array_or_empty(&user["api_keys"]).iter().map(format), ", "));
+        let mut key_cells = [format_api_key, format_last_use, format_key_id]
+            .map(|format| join_with(array_or_empty(&user["api_keys"]).iter().map(format), ", "));
         let rows = permission_rows(user).into_iter();
         rows.map(move |[permission, zone]| {
             let [expiries, uses, ids] = std::mem::take(&mut key_cells); // only in the user's first row
@@ -61,7 +60,18 @@ pub(super) fn print_users(users: &Value) -> Result<(), Exit> {
         "LAST USED",
         "KEY IDS",
     ])
-    .print_page(rows)
+    .print_page(rows)?;
+    trust::print_rules(users)
+}
+
+/// Scripts expect a time in the column of expiries, so this one has the word.
+fn format_key_id(key: &Value) -> String {
+    let mark = if key["remaining_ms"] == 0 {
+        " (expired)"
+    } else {
+        ""
+    };
+    safe_json_text(&key["hash"]) + mark
 }
 
 fn format_last_use(key: &Value) -> String {
@@ -74,9 +84,6 @@ fn format_last_use(key: &Value) -> String {
 fn format_api_key(key: &Value) -> String {
     if key["revoked"] == true {
         return "revoked (old)".to_owned();
-    }
-    if key["remaining_ms"] == 0 {
-        return "expired".to_owned();
     }
     let old = if key["old"] == true { " (old)" } else { "" };
     format!(
@@ -124,6 +131,13 @@ fn format_permission(right: &Value) -> String {
 mod tests {
     use super::format_permission;
     use serde_json::json;
+
+    #[test]
+    fn an_expired_key_keeps_its_time_in_the_released_column() {
+        let key = json!({"hash": "0a1b2c3d", "remaining_ms": 0, "old": true});
+        assert_eq!(super::format_api_key(&key), "0 ms (old)");
+        assert_eq!(super::format_key_id(&key), "0a1b2c3d (expired)");
+    }
 
     #[test]
     fn a_permission_is_shown_with_its_limits() {

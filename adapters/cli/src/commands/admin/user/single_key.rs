@@ -7,6 +7,8 @@ use crate::output::duration::format_duration;
 use crate::output::exit::Exit;
 use crate::output::response_reader::read_body;
 use std::time::Duration;
+use tenure_client::codes;
+use tenure_core::base::hex::to_hex;
 use tenure_core::config::KeyHash;
 use tenure_server::bodies::UsersBody;
 
@@ -14,10 +16,7 @@ use tenure_server::bodies::UsersBody;
 pub(super) fn parse_key_id(text: &str) -> Result<String, &'static str> {
     let text = text.trim().trim_end_matches(',');
     if text.starts_with("tnr_") {
-        return Ok(KeyHash::of(text)
-            .0
-            .map(|byte| format!("{byte:02x}"))
-            .concat());
+        return Ok(to_hex(&KeyHash::of(text).0));
     }
     let is_id = text.len() >= 8 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
     is_id
@@ -26,9 +25,17 @@ pub(super) fn parse_key_id(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) async fn extend(id: &str, ttl: Duration, service: &ServiceArgs) -> Result<(), Exit> {
-    let users: UsersBody = read_body(&http::get(service, "/v1/users").await?)?;
+    let users = match http::get(service, "/v1/users").await {
+        // This refusal advises `read *`, which is not enough.
+        Err(exit) if exit.is(codes::FORBIDDEN) => {
+            let reason =
+                "extending a key needs the permission admin: ask an admin to run this command";
+            return Err(Exit::new(exit.code, reason));
+        }
+        users => read_body::<UsersBody>(&users?)?.users,
+    };
     let id = &id.to_ascii_lowercase();
-    let mut keys = users.users.iter().flat_map(|user| &user.api_keys);
+    let mut keys = users.iter().flat_map(|user| &user.api_keys);
     let key = keys.find(|key| key.id.as_ref().is_some_and(|it| it.starts_with(id)));
     if let Some(key) = key.filter(|it| Duration::from_millis(it.remaining_ms) > ttl) {
         return Err(Exit::refused(format!(

@@ -70,7 +70,8 @@ pub(super) fn install_secret(path: &Path, content: impl Read) -> Result<(), Exit
 
 /// Writes a file atomically and durably. It gets the owner of `model`, and its mode within `mask`.
 fn replace_file(path: &Path, mut content: impl Read, model: &str, mask: u32) -> io::Result<()> {
-    let (folder, model) = (path.parent().unwrap_or(path), fs::metadata(model)?);
+    let folder = path.parent().unwrap_or(path);
+    let model = fs::metadata(model)?;
     let mut file = tempfile::NamedTempFile::new_in(folder)?;
     io::copy(&mut content, &mut file)?;
     fchown(&file, Some(model.uid()), Some(model.gid()))?;

@@ -5,10 +5,11 @@ use crate::commands::admin::apply::state::{DEFAULT_ZONE, Fields, Item, key_expir
 use crate::connect::all_zones::ALL_ZONES;
 use crate::connect::credentials;
 use crate::output::exit::Exit;
-use crate::output::text::{join_with, to_hex};
-use std::collections::{BTreeMap, BTreeSet};
+use crate::output::text::join_with;
+use std::collections::BTreeMap;
 use std::time::Duration;
-use tenure_core::base::limits::{API_KEY_MS_MAX, API_KEYS_MAX, RULES_MAX, ZONES_MAX};
+use tenure_core::base::hex::to_hex;
+use tenure_core::base::limits::API_KEY_MS_MAX;
 use tenure_core::config::{KeyHash, Right, Rule, Verb};
 use tenure_core::protocol::tags::Tags;
 
@@ -21,9 +22,11 @@ impl Target<'_> {
         }
         self.check_removed_zones()?;
         self.check_duplicates()?;
-        self.check_counts()?;
+        self.check_trust_rules()?;
+        // A caller who has signed in can change no user.
         self.cluster
             .caller()
+            .filter(|_| credentials::signed_key().is_none())
             .map_or(Ok(()), |it| self.check_caller(it))
     }
 
@@ -85,7 +88,8 @@ impl Target<'_> {
     }
 
     fn check_duplicates(&self) -> Result<(), Exit> {
-        let (mut keys, mut limits) = (BTreeMap::new(), BTreeMap::new());
+        let mut keys = BTreeMap::new();
+        let mut limits = BTreeMap::new();
         for item in self.cluster.state().keys().chain(self.file.state().keys()) {
             if let Item::Key { user, id } = item
                 && let Some(other) = keys.insert(id, user).filter(|it| *it != user)
@@ -115,28 +119,29 @@ impl Target<'_> {
         Ok(())
     }
 
-    /// Old zones and permissions go only after the new ones exist.
-    fn check_counts(&self) -> Result<(), Exit> {
-        let both = BTreeSet::from_iter(self.cluster.state().keys().chain(self.state.keys()));
-        let zones = both.iter().filter(|it| matches!(it, Item::Zone { .. }));
-        let rules = both
+    /// A new rule may be meant to replace a wider one, which would stay without `--prune`.
+    fn check_trust_rules(&self) -> Result<(), Exit> {
+        let rules = Vec::from_iter(self.state.iter().filter_map(|(item, fields)| match item {
+            Item::Trust { user, tokens } => Some((item, tokens.to_rule(user, fields))),
+            _ => None,
+        }));
+        for (item, rule) in rules
             .iter()
-            .filter(|it| matches!(it, Item::Permission { .. }));
-        let keys = self
-            .state
-            .keys()
-            .filter(|it| matches!(it, Item::Key { .. }));
-        let counts = [
-            ("zones", zones.count(), ZONES_MAX),
-            ("permissions", rules.count(), RULES_MAX),
-            ("API keys", keys.count(), API_KEYS_MAX),
-        ];
-        match counts.iter().find(|(_, count, max)| count > max) {
-            Some((name, count, max)) => Err(Exit::config(format!(
-                "this needs room for {count} {name}, and {max} fit: remove some before you add others"
-            ))),
-            None => Ok(()),
+            .filter(|it| !self.cluster.state().contains_key(it.0))
+        {
+            for (other_item, other) in rules.iter().filter(|it| it.1.user == rule.user) {
+                if !self.file.state().contains_key(other_item) {
+                    let id = self.cluster.trust_rule_id(other_item);
+                    return Err(self.file.error(item, format!(
+                        "the {other_item} would stay beside it: add --prune, run `tenure user untrust {id}`, or put both rules in the file"
+                    )));
+                }
+                if rule.conflicts_with(other) {
+                    return Err(self.file.error(item, "all rules of a user need the same issuer and name: give this one to another user"));
+                }
+            }
         }
+        Ok(())
     }
 
     fn check_caller(&self, caller: &str) -> Result<(), Exit> {

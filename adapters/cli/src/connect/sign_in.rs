@@ -1,0 +1,253 @@
+//! Exchanges an ID token or an authorization code for a signed API key.
+//!
+//! Without an API key, nothing identifies the cluster. So these secrets go only to a certificate that
+//! `TENURE_CA` or the system trusts, or to a loopback address that the user has named.
+
+use crate::args::DEFAULT_PATIENCE;
+use crate::connect::http::{HttpRequest, RETRY_PAUSE, problem_to_exit};
+use crate::connect::native_client::REFUSED_TIMEOUT;
+use crate::connect::saved_login;
+use crate::output::exit::{Code, Exit};
+use crate::output::response_reader::read_body;
+use crate::output::text::join_with;
+use serde_json::Value;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+use tenure_client::settings::{ClientSettings, Sources};
+use tenure_client::{Options, api_key_in};
+use tenure_core::base::value_parsers::{Address, trim_pasted_value};
+use tenure_core::config::SignedKey;
+use tenure_rt::clock;
+use tenure_rt::net::{Dialer, RouteError};
+use tenure_rt::tls::is_other_cluster_error;
+use tenure_server::bodies::{LoginBody, SignedKeyBody};
+use tenure_server::client::{is_answer_lost, send_to_host};
+
+pub(crate) mod browser;
+mod callback;
+pub(crate) mod id_token;
+pub(super) mod renewal;
+
+const LOGIN_PATH: &str = "/v1/login";
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
+/// A server may make three requests to the provider, of 5 s each.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The servers at which this process may sign in.
+pub(crate) struct LoginServers {
+    settings: ClientSettings,
+    patience: Option<Duration>,
+    /// Chooses among the users whose rules match.
+    user: Option<String>,
+}
+
+/// The value of a variable, unless it is blank.
+fn variable(name: &str) -> Option<String> {
+    let value = std::env::var_os(name)?;
+    Some(trim_pasted_value(&value.to_string_lossy()).to_owned()).filter(|it| !it.is_empty())
+}
+
+impl LoginServers {
+    /// Those at the `explicit` addresses, or else those of the settings, but never the default ones.
+    pub(crate) fn find(explicit: &[String], patience: Option<Duration>) -> Result<Self, Exit> {
+        // A pipe may be the one from which `login` reads its key.
+        let read_key = |file: &Path| match file.exists() && !file.is_file() {
+            true => Err(io::Error::other("the file of the API key is a pipe")),
+            false => api_key_in(file),
+        };
+        let read = |sources: Sources| {
+            sources
+                .endpoints(explicit)
+                .key_reader(read_key)
+                .has_zone(true)
+                .read()
+        };
+        let has_address = |it: &ClientSettings| it.addresses_origin().is_some();
+        let settings = saved_login::sources()
+            .map_err(io::Error::other)
+            .and_then(read);
+        // A file may be broken, or have an API key that only another account can read.
+        let settings = settings.or_else(|error| {
+            let of_variables = read(Sources::of_process().without_user());
+            of_variables.ok().filter(has_address).ok_or(error)
+        });
+        match settings.map_err(Exit::config)? {
+            settings if has_address(&settings) => Ok(Self {
+                settings,
+                patience,
+                user: variable("TENURE_LOGIN_USER"),
+            }),
+            _ => Err(Exit::usage(
+                "the cluster's address is missing: run `tenure login URL`, or set TENURE_URLS",
+            )),
+        }
+    }
+
+    pub(crate) fn for_user(self, user: Option<&str>) -> Self {
+        let user = user.map(|it| trim_pasted_value(it).to_owned());
+        Self {
+            user: user.or(self.user),
+            ..self
+        }
+    }
+
+    pub(crate) fn addresses(&self) -> Vec<String> {
+        self.settings.written_addresses()
+    }
+
+    /// Returns a key for each user who has a matching rule.
+    async fn exchange(&self, proof: &[(&str, &str)]) -> Result<Vec<SignedKeyBody>, Exit> {
+        let user = self.user.as_deref().map(|it| ("user", it));
+        let request = HttpRequest {
+            method: "POST",
+            form: &[proof, user.as_slice()].concat(),
+            ..HttpRequest::get(LOGIN_PATH)
+        };
+        let answer = self.send(&request).await.map_err(|mut exit| {
+            let user = self.user.iter().map(|it| format!(" as {it}"));
+            exit.message = format!("cannot sign in{}: {exit}", String::from_iter(user));
+            exit
+        })?;
+        let keys = read_body::<LoginBody>(&answer)
+            .map(|it| it.keys)
+            .unwrap_or_default();
+        match !keys.is_empty()
+            && keys
+                .iter()
+                .all(|it| SignedKey::parse(&it.api_key).is_some())
+        {
+            true => Ok(keys),
+            false => Err(Exit::config(
+                "the answer has no signed API key: check the address",
+            )),
+        }
+    }
+
+    /// Tries one server after the other, until one decides or the patience ends.
+    async fn send(&self, request: &HttpRequest<'_>) -> Result<Value, Exit> {
+        let began = clock::now();
+        loop {
+            let mut errors = Vec::new();
+            for url in self.addresses() {
+                match self.send_to(&url, request).await {
+                    Ok(decided) => return decided,
+                    Err(error) => errors.push(error),
+                }
+            }
+            let is_refused = errors
+                .iter()
+                .all(|it| it.kind() == io::ErrorKind::ConnectionRefused);
+            let patience = self.patience.unwrap_or(if is_refused {
+                REFUSED_TIMEOUT
+            } else {
+                DEFAULT_PATIENCE
+            });
+            let is_lasting = errors.iter().all(is_configuration_error);
+            let waited = clock::now().since(began);
+            if is_lasting || waited >= patience {
+                let reasons = self.addresses().into_iter().zip(&errors);
+                let reasons =
+                    reasons.map(|(url, error)| format!("{url}: {}", self.describe(error)));
+                let code = if is_lasting {
+                    Code::Config
+                } else {
+                    Code::NoService
+                };
+                return Err(Exit::new(code, join_with(reasons, "; ")).mark_has_reason());
+            }
+            clock::sleep((waited / 4).clamp(RETRY_PAUSE, HEALTH_TIMEOUT)).await;
+        }
+    }
+
+    /// After the outer error, another server may succeed.
+    async fn send_to(
+        &self,
+        url: &str,
+        request: &HttpRequest<'_>,
+    ) -> io::Result<Result<Value, Exit>> {
+        let address = Options::parse_endpoint(url).map_err(io::Error::other)?;
+        let dialer = self.dialer_for(&address)?;
+        let address = find_http_port(&dialer, url, address).await?.to_string();
+        let path = &format!("{}{}", Options::url_path(url), request.path);
+        let request = HttpRequest { path, ..*request };
+        let answer = clock::timeout(ANSWER_TIMEOUT, send_to_host(&dialer, &address, &request));
+        match answer.await.ok_or(io::ErrorKind::TimedOut)?? {
+            (200, body) => Ok(Ok(body)),
+            (404, _) => Ok(Err(Exit::config(format!(
+                "{url} offers no sign-in: check the URL, or upgrade the servers"
+            )))),
+            (status @ (429 | 500..), body) => {
+                Err(io::Error::other(problem_to_exit(status, &body).message))
+            }
+            (status, body) => Ok(Err(problem_to_exit(status, &body))),
+        }
+    }
+
+    fn dialer_for(&self, address: &Address) -> io::Result<Dialer> {
+        if address.is_loopback() && !self.addresses().iter().any(|it| Options::is_https(it)) {
+            return Ok(Dialer::PLAIN);
+        }
+        self.settings
+            .dialer_for_sign_in(address.host())
+            .map_err(|error| {
+                io::Error::new(
+                    io::ErrorKind::InvalidData,
+                    format!("the trusted CAs can't be read: {error}"),
+                )
+            })
+    }
+
+    fn describe(&self, error: &io::Error) -> String {
+        let advice = match error.kind() {
+            io::ErrorKind::InvalidData => Some(
+                "A sign-in needs a certificate for this host that the system trusts, or its CA in TENURE_CA",
+            ),
+            _ => self.settings.add_routes_to(Dialer::PLAIN).advice_for(error),
+        };
+        match advice {
+            Some(advice) if is_other_cluster_error(error) => {
+                format!("its certificate is not trusted. {advice}")
+            }
+            Some(advice) => format!("{error}. {advice}"),
+            None => error.to_string(),
+        }
+    }
+}
+
+fn is_configuration_error(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::InvalidData
+        || RouteError::of(error).is_some_and(RouteError::is_permanent)
+}
+
+/// An address that is no URL may have the native port.
+async fn find_http_port(dialer: &Dialer, url: &str, address: Address) -> io::Result<Address> {
+    let path = format!("{}/healthz", Options::url_path(url));
+    let check = async |at: Address| {
+        let answer = clock::timeout(
+            HEALTH_TIMEOUT,
+            send_to_host(dialer, &at.to_string(), &HttpRequest::get(&path)),
+        )
+        .await;
+        answer.ok_or(io::ErrorKind::TimedOut)?.map(|_| at)
+    };
+    let below = address.below().filter(|_| !url.contains("://"));
+    match (check(address).await, below) {
+        (Err(error), Some(below)) if is_answer_lost(&error) => check(below)
+            .await
+            .map_err(|it| io::Error::other(format!("{error}; at the port below: {it}"))),
+        // Without TLS, the port below a closed one may belong to any program.
+        (Err(error), Some(below)) if dialer.has_tls() => check(below).await.or(Err(error)),
+        (checked, _) => checked,
+    }
+}
+
+/// The key of the only user whose rules match.
+fn only_key(mut keys: Vec<SignedKeyBody>) -> Result<SignedKeyBody, Exit> {
+    let users = join_with(keys.iter().map(|it| &it.user), " or ");
+    keys.pop().filter(|_| keys.is_empty()).ok_or_else(|| {
+        Exit::usage(format!(
+            "you can sign in as {users}: set TENURE_LOGIN_USER, or run `tenure login --user USER`"
+        ))
+    })
+}

@@ -1,0 +1,146 @@
+//! The sign-in of a person: an authorization code with PKCE (RFC 7636), from the system's browser (RFC 8252).
+
+use super::callback::Callback;
+use super::{LOGIN_PATH, LoginServers, only_key, variable};
+use crate::connect::http::{HttpRequest, percent_encode};
+use crate::output::escape::terminal_safe_text;
+use crate::output::exit::Exit;
+use crate::output::response_reader::read_body;
+use crate::output::text::join_with;
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
+use sha2::{Digest as _, Sha256};
+use std::io::{self, IsTerminal as _};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use tenure_server::bodies::{ProviderBody, ProvidersBody, SignedKeyBody};
+
+/// Trust rules ignore the port of this address.
+const REDIRECT_URI: &str = "http://127.0.0.1/callback";
+const SYSTEM_OPENER: &str = if cfg!(target_os = "macos") {
+    "open"
+} else {
+    "xdg-open"
+};
+
+/// The program that the user has chosen.
+pub(crate) fn chosen_browser() -> Option<String> {
+    variable("BROWSER")
+}
+
+/// The providers whose rules allow `tenure login`.
+pub(crate) async fn providers(servers: &LoginServers) -> Result<Vec<ProviderBody>, Exit> {
+    let path = format!("{LOGIN_PATH}?redirect_uri={}", percent_encode(REDIRECT_URI));
+    Ok(read_body::<ProvidersBody>(&servers.send(&HttpRequest::get(&path)).await?)?.providers)
+}
+
+pub(crate) async fn sign_in(
+    servers: &LoginServers,
+    opens_browser: bool,
+) -> Result<SignedKeyBody, Exit> {
+    let providers = providers(servers).await?;
+    if providers.is_empty() {
+        return Err(Exit::usage(format!(
+            "no trust rule allows this sign-in: log in with an API key, set TENURE_ID_TOKEN, or ask an admin for a rule with --redirect {REDIRECT_URI}"
+        )));
+    }
+    let provider = choose(providers, |it| {
+        format!("at {} ({})", it.issuer, it.client_id)
+    })?;
+    let verifier = random_text()?;
+    let nonce = random_text()?;
+    let state = random_text()?;
+    let callback = Callback::listen().await?;
+    let redirect_uri = callback.uri()?;
+    let common = [
+        ("client_id", &*provider.client_id),
+        ("redirect_uri", &redirect_uri),
+        ("nonce", &nonce),
+    ];
+    let challenge = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&verifier));
+    let query = [
+        ("response_type", "code"),
+        ("scope", &provider.scope),
+        ("state", &state),
+        ("code_challenge", &challenge),
+        ("code_challenge_method", "S256"),
+    ];
+    let url = with_query(
+        &provider.authorization_endpoint,
+        &[&common[..], &query].concat(),
+    )?;
+    eprintln!(
+        "Sign in with a browser on this machine, or stop and add --with-key to use an API key:\n{url}"
+    );
+    if opens_browser && let Err(error) = open_browser(&url) {
+        eprintln!("tenure: no browser can be started ({error}): open the address yourself");
+    }
+    let code = callback.receive_code(&state, &provider.issuer).await?;
+    let proof = [
+        ("code", &*code),
+        ("code_verifier", &verifier),
+        ("issuer", &provider.issuer),
+    ];
+    let keys = servers.exchange(&[common, proof].concat()).await?;
+    match io::stdin().is_terminal() {
+        true => choose(keys, |it| format!("as {}", it.name)),
+        false => only_key(keys),
+    }
+}
+
+/// 256 random bits, as RFC 7636 recommends in section 4.1.
+fn random_text() -> Result<String, Exit> {
+    let mut bytes = [0; 32];
+    getrandom::fill(&mut bytes).map_err(Exit::system)?;
+    Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
+}
+
+/// The endpoint keeps its own query. With another scheme, the system would open files or start programs.
+fn with_query(endpoint: &str, query: &[(&str, &str)]) -> Result<String, Exit> {
+    if !endpoint.starts_with("https://") || !endpoint.bytes().all(|it| it.is_ascii_graphic()) {
+        return Err(Exit::config(
+            "the provider's authorization endpoint is no https:// URL: tell an admin",
+        ));
+    }
+    let pairs = query
+        .iter()
+        .map(|(name, it)| format!("{name}={}", percent_encode(it)));
+    let separator = if endpoint.contains('?') { '&' } else { '?' };
+    Ok(format!("{endpoint}{separator}{}", join_with(pairs, "&")))
+}
+
+fn open_browser(url: &str) -> io::Result<()> {
+    let browser = chosen_browser().unwrap_or(SYSTEM_OPENER.into());
+    let has_arguments = !Path::new(&browser).exists();
+    let mut words = browser
+        .split(|it| it == ' ' && has_arguments)
+        .filter(|it| !it.is_empty());
+    let mut command = Command::new(words.next().unwrap_or_default());
+    // The browser outlives this command, and must not get its Ctrl-C or hold its output open.
+    command.args(words).arg(url).process_group(0);
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null());
+    command.spawn().map(drop)
+}
+
+/// Asks the user, if there are several choices.
+fn choose<T>(mut choices: Vec<T>, describe: impl Fn(&T) -> String) -> Result<T, Exit> {
+    if choices.len() == 1 {
+        return Ok(choices.remove(0));
+    }
+    for (index, choice) in choices.iter().enumerate() {
+        eprintln!(
+            "{}. Sign in {}",
+            index + 1,
+            terminal_safe_text(describe(choice))
+        );
+    }
+    eprintln!("Enter a number:");
+    let mut line = String::new();
+    io::stdin().read_line(&mut line)?;
+    let number = line.trim().trim_end_matches('.').parse::<usize>().ok();
+    let chosen = number.and_then(|it| choices.into_iter().nth(it.checked_sub(1)?));
+    chosen.ok_or_else(|| Exit::usage("expected one of the listed numbers"))
+}
