@@ -1,6 +1,7 @@
 // Requests to the server, and their errors.
 
 import { recall, remember, TAB } from "./memory.js";
+import "./sign-in/redirect.js"; // restores the address, which has the zone
 
 /// How long an answer may take. After that the server hangs, or is cut off.
 const PATIENCE_MS = 5000;
@@ -34,13 +35,30 @@ export class Problem extends Error {
 export class Silence extends Error {}
 
 /// The API key of the user who is logged in, if any.
-let apiKey = recall("api-key", TAB);
+const storedKey = () => recall("api-key", TAB) || recall("signed-key") || "";
+let apiKey = storedKey();
 export const hasKey = () => Boolean(apiKey);
 
 /// Uses this API key from now on, or none. Only the tab stores it.
 export function useKey(key) {
   apiKey = key;
   remember("api-key", key, TAB);
+}
+
+/// Uses this signed key in all tabs that have no key of their own, or none.
+export function shareKey(key) {
+  useKey("");
+  apiKey = key;
+  remember("signed-key", key);
+}
+
+export const isSignedIn = () => hasKey() && apiKey === recall("signed-key");
+
+/// Takes over another tab's sign-in or logout, and returns whether there was one.
+export function adoptStoredKey() {
+  const previous = apiKey;
+  apiKey = storedKey();
+  return apiKey !== previous;
 }
 
 /// Called when the server does not know the user.
@@ -67,7 +85,8 @@ export function ask(path, form, headers = {}, method = "POST") {
 }
 
 /// Requests a document that may take longer than usual. The `signal` replaces the timeout.
-export const askUntil = (path, signal) => fetchDocument(path, { signal, headers: { accept: "application/json" } });
+export const askUntil = (path, signal, form) =>
+  fetchDocument(path, { signal, headers: { accept: "application/json" }, ...(form && { method: "POST", body: new URLSearchParams(form) }) });
 
 async function fetchDocument(path, options) {
   try {

@@ -4,9 +4,10 @@
 //   events, or time ──> wake() ──> useAsk() asks again ──> its view is drawn anew
 //   no answer ──> gone: views keep what they have ──> /healthz until it answers ──> wake()
 //   the zone is not served ──> outage: its views keep what they have ──> recall() succeeds ──> wake()
-//   an unknown user ──> stranger: nothing is asked ──> logIn() ──> enter()
+//   an unknown user ──> stranger: nothing is asked ──> logIn() or signIn() ──> enter()
 
-import { ask, hasKey, send, Silence, useKey, whenUnknown, withParams } from "./ask.js";
+import { adoptStoredKey, ask, hasKey, isSignedIn, send, shareKey, Silence, useKey, whenUnknown, withParams } from "./ask.js";
+import { reply } from "./sign-in/redirect.js";
 import { readEvents } from "./stream.js";
 import { useEffect, useReducer, useState } from "./vendor/preact.js";
 
@@ -41,7 +42,7 @@ export const live = {
   outage: null,
   /// Set while the server does not know the user. It contains the reason, if an API key or a
   /// certificate was sent.
-  stranger: null,
+  stranger: reply?.form || (reply && !hasKey()) ? { why: reply.refusal } : null,
   /// Counts logins and logouts, so that no user sees the data of another one.
   visit: 0,
   /// Whether events arrive. They do not without a leader.
@@ -276,10 +277,15 @@ function noteGap() {
 whenUnknown((problem) => {
   // Without a key or a certificate there is nothing to explain.
   const why = hasKey() || !problem.message.startsWith("not authenticated") ? problem.message : "";
+  if (isSignedIn()) shareKey("");
+  showLogin(why);
+});
+
+export function showLogin(why) {
   useKey("");
   live.stranger = { why };
   hush();
-});
+}
 
 /// Logs in with an API key if the server knows it. Otherwise shows the reason.
 export async function logIn(key) {
@@ -296,10 +302,12 @@ export async function logIn(key) {
   }
 }
 
-export function logOut() {
-  useKey("");
+export function signIn(signedKey) {
+  shareKey(signedKey);
   enter();
 }
+
+export const logOut = () => signIn("");
 
 /// Starts again as another user.
 function enter() {
@@ -326,5 +334,8 @@ document.addEventListener("visibilitychange", () => {
   wake(false);
   listen();
 });
+addEventListener("storage", ({ key }) => key === "tenure.signed-key" && adoptStoredKey() && enter());
+// A page that the Back button restores may have missed a logout.
+addEventListener("pageshow", ({ persisted }) => persisted && adoptStoredKey() && enter());
 setInterval(() => document.hidden || live.goneSince || draw(), 1000);
 listen();
