@@ -4,7 +4,9 @@ inputs:
     endpoints:
         description: The cluster's URL, or the servers' addresses with commas. By default TENURE_ENDPOINTS.
     api-key:
-        description: The API key. By default TENURE_API_KEY.
+        description: The API key. By default TENURE_API_KEY. Without one, the job signs in with its ID token.
+    user:
+        description: The user to sign in as, if several trust the job. By default TENURE_LOGIN_USER.
     zone:
         description: The zone. By default TENURE_ZONE.
     proxy:

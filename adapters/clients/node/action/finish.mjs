@@ -7,6 +7,7 @@ import { release, renew } from "./grant.mjs";
 import { connect, restoreClientVariables } from "./inputs.mjs";
 import { isRunning } from "./processes.mjs";
 import { CHECK_MS, command, input, log, messageOf } from "./runner.mjs";
+import { repeatWarning, restoreKey } from "./sign-in.mjs";
 
 /** @import { State } from "./grant.mjs" */
 
@@ -16,13 +17,16 @@ export const isCancelled = () => !["success", "failure"].includes(input("job-sta
 
 /** Fails unless the job has held the lock throughout, since a grant never returns. Returns the grant's client.
  * @param {State} state */
-export async function verify({ grant: { lock, fence }, variables, members, lossFile }, { unlessRevoked = false } = {}) {
+export async function verify({ grant, variables, members, lossFile, login }, { unlessRevoked = false } = {}) {
+    const { lock, fence } = grant;
+    if (login) repeatWarning(login);
     const history = `See \`tenure history ${lock}\``;
     if (existsSync(lossFile))
         throw new Error(
             `the lock ${lock} was lost, so the job was stopped: ${readFileSync(lossFile, "utf8")}. ${history}`,
         );
     restoreClientVariables(variables);
+    if (login) await restoreKey(login);
     const client = connect(members);
     const advice = `another job may have had it. ${history}`;
     const isHeld = await client.verify(lock, fence, { unlessRevoked }).catch((error) => {

@@ -13,6 +13,7 @@ import { span } from "../dist/cjs/time.js";
  * @property {import("./inputs.mjs").Inputs["stop"]} stop
  * @property {boolean} isMatrix
  * @property {import("./processes.mjs").Process} [renewer] Only where the job's work can be stopped.
+ * @property {import("./sign-in.mjs").Login} [login] If the job has signed in.
  * @property {number} ttl
  * @property {number} [keep]
  * @property {number} [worker]

@@ -15,7 +15,7 @@ const HOLDER_BYTES_MAX = 128;
 const NEEDS = { capacity: ["lock"], count: ["labels"], keep: ["owner"], fence: ["lock", "owner"] };
 const CLAIM_OPTIONS = ["tolerates", "shared", "limits", "lock-delay"];
 const ONLY_TO_HOLD = ["lock", "labels", "capacity", "count", "newest", "owner", "keep", "fence", ...CLAIM_OPTIONS];
-const OF_EARLIER_STEP = [...ONLY_TO_HOLD, "endpoints", "zone", "proxy"];
+const OF_EARLIER_STEP = [...ONLY_TO_HOLD, "endpoints", "zone", "proxy", "user"];
 const EXCLUDES = { fence: CLAIM_OPTIONS, verify: ["release", ...OF_EARLIER_STEP], release: OF_EARLIER_STEP };
 const CLIENT_VARIABLE =
     /^(INPUT_(ENDPOINTS|API-KEY|ZONE|PROXY)|TENURE_.*|(HTTPS|NO)_PROXY|HOME|USERPROFILE|XDG_CONFIG_HOME)$/i;
@@ -35,14 +35,23 @@ export function connect(members) {
     }
     if (process.platform === "win32" && !bare(process.env["TENURE_CLIENT_FILE"]) && fs.existsSync(MACHINE_FILE))
         throw new Error(UNTRUSTED_FILE);
-    const logger = { warn: (/** @type {string} */ text) => command("warning", text) };
-    const options = { endpoints: input("endpoints"), apiKey, zone: input("zone"), proxy: input("proxy"), logger };
+    const options = clientOptions();
     // A variable that the repository lacks is empty. The client would then lock at a server on the runner.
     if (!settingsOf(options, process.env).isConfigured)
         throw new Error("no cluster is configured: set the input endpoints, or TENURE_ENDPOINTS");
     const client = new Client(options);
     if (members) directories.get(client)?.learnMembers(members);
     return client;
+}
+
+function clientOptions(warn = (/** @type {string} */ text) => command("warning", text)) {
+    const place = { endpoints: input("endpoints"), zone: input("zone"), proxy: input("proxy") };
+    return { ...place, apiKey: input("api-key"), logger: { warn } };
+}
+
+export function hasApiKey() {
+    const quiet = clientOptions(() => {});
+    return settingsOf(quiet, process.env).apiKey() !== undefined;
 }
 
 /** The variables from which `connect` takes the cluster, the zone and the user. */

@@ -10,9 +10,15 @@ import { Outdated, claim, passGate } from "./claim.mjs";
 import { newFiles, statesOf } from "./files.mjs";
 import { finish, verify } from "./finish.mjs";
 import { release, renew } from "./grant.mjs";
-import { clientVariables, connect, readInputs, refuseConflicts } from "./inputs.mjs";
+import { clientVariables, connect, hasApiKey, readInputs, refuseConflicts } from "./inputs.mjs";
 import { findProcess } from "./processes.mjs";
 import { cancellation, command, failStep, findWorker, input, log, messageOf, save } from "./runner.mjs";
+import { keepSignedIn, signIn } from "./sign-in.mjs";
+
+/** @import { Client } from "../dist/cjs/index.js" */
+/** @import { Inputs } from "./inputs.mjs" */
+
+const worker = findWorker();
 
 const CANNOT_STOP =
     "if the lock is lost, a running step cannot be stopped on this system: " +
@@ -45,10 +51,8 @@ async function startRenewer(state, signal) {
     }
 }
 
-/** @type {(client: import("../dist/cjs/index.js").Client, inputs: import("./inputs.mjs").Inputs) => Promise<void>} */
-async function hold(client, inputs) {
-    const worker = findWorker();
-    const signal = cancellation(worker);
+/** @type {(client: Client, inputs: Inputs, signal: AbortSignal, login?: import("./sign-in.mjs").Login) => Promise<void>} */
+async function hold(client, inputs, signal, login) {
     const { locks = [], ...grant } = await claim(client, inputs, signal);
     const state = {
         grant,
@@ -58,6 +62,7 @@ async function hold(client, inputs) {
         ttl: inputs.ttl,
         keep: inputs.keep,
         worker,
+        login,
         variables: clientVariables(),
         members: directories.get(client)?.savedMembers,
         ...newFiles(grant),
@@ -90,12 +95,31 @@ async function hold(client, inputs) {
     log(`holding ${grant.lock} with the fencing token ${grant.fence}`);
 }
 
+/** @type {(anonymous: Client, inputs: Inputs, signal: AbortSignal) => Promise<void>} */
+async function signInAndHold(anonymous, inputs, signal) {
+    const login = await signIn(anonymous, signal);
+    const client = connect();
+    const controller = new AbortController();
+    void keepSignedIn(client, login, controller.signal);
+    try {
+        await hold(client, inputs, signal, login);
+    } finally {
+        controller.abort();
+        await client.close();
+    }
+}
+
 async function acquire() {
     const client = connect();
     save("GITHUB_OUTPUT", "acquired", "false");
     const inputs = readInputs();
+    const signal = cancellation(worker);
     try {
-        await hold(client, inputs);
+        // A job may have `id-token: write` for another purpose, and a cluster or proxy that needs no key.
+        await hold(client, inputs, signal).catch((error) => {
+            if (!hasCode(error, "unauthenticated") || hasApiKey()) throw error;
+            return signInAndHold(client, inputs, signal);
+        });
     } catch (error) {
         if (hasCode(error, "owned")) {
             const advice = "give each attempt and each job of a matrix its own owner, or continue the grant with fence";

@@ -5,6 +5,7 @@ import { now, timerMillis } from "../dist/cjs/time.js";
 import { renew } from "./grant.mjs";
 import { connect } from "./inputs.mjs";
 import { messageOf } from "./runner.mjs";
+import { keepSignedIn } from "./sign-in.mjs";
 
 /** @typedef {{ reason: string, stopAt: number, killAt: number }} Loss */
 
@@ -24,6 +25,8 @@ export class Renewals {
     /** When a revocation takes effect. */
     #revokedAt = Infinity;
     #isLost = false;
+    /** The servers refuse the signed key. Unlike in an outage, the lease is then sure to run out. */
+    #isSignedOut = false;
 
     /** @param {import("./grant.mjs").State} state
      * @param {AbortSignal} signal */
@@ -35,6 +38,7 @@ export class Renewals {
 
     /** Renews, and goes on in the background. An answer that took long leaves no time for work. */
     async start() {
+        if (this.#state.login) void keepSignedIn(this.#client, this.#state.login, this.#signal);
         do await this.#renew();
         while (now() >= this.loss.stopAt && this.#revokedAt === Infinity);
         void this.#repeat();
@@ -47,11 +51,13 @@ export class Renewals {
     /** What happens without a further renewal.
      * @returns {Loss} */
     get loss() {
-        const { stop, ttl } = this.#state;
+        const { stop: chosen, ttl } = this.#state;
+        const stop = this.#isSignedOut && chosen === "when-lost" ? "before-expiry" : chosen;
         if (this.#isLost) return { reason: "a server said that it is not held", stopAt: 0, killAt: 0 };
         const end = { "before-expiry": this.#expiresAt, "when-lost": this.#revokedAt, never: Infinity }[stop];
         const notice = stop === "before-expiry" ? Math.min(ttl / 4, NOTICE_MS) : 0;
-        const reason = this.#revokedAt < Infinity ? "an operator revoked it" : "no server renewed it in time";
+        const failure = this.#isSignedOut ? "its sign-in ended" : "no server renewed it in time";
+        const reason = this.#revokedAt < Infinity ? "an operator revoked it" : failure;
         return { reason, stopAt: end - notice, killAt: end - notice / 2 };
     }
 
@@ -59,6 +65,7 @@ export class Renewals {
         const { grant, ttl } = this.#state;
         const sent = now();
         const { ttl_ms, remaining_ms, revoked_ms } = await renew(this.#client, grant, ttl, this.#signal);
+        this.#isSignedOut = false;
         this.#renewAt = sent + ttl / 3;
         this.#expiresAt = sent + Math.min(remaining_ms ?? ttl_ms, revoked_ms ?? Infinity) * TRUSTED;
         this.#revokedAt = now() + (revoked_ms ?? Infinity);
@@ -72,6 +79,7 @@ export class Renewals {
             } catch (error) {
                 if (this.#signal.aborted) return;
                 this.#isLost = hasCode(error, "not-held", "fence-mismatch");
+                if (this.#state.login && hasCode(error, "unauthenticated")) this.#isSignedOut = true;
                 if (!this.#isLost) console.error(`a renewal failed: ${messageOf(error)}`);
                 this.#renewAt = now() + RETRY_MS;
             }
