@@ -11,6 +11,7 @@ import traceback
 from collections.abc import Callable
 from pathlib import Path
 
+import service_accounts
 import teams
 from containers import folder, run
 from control_plane import CHART, Namespace, attempt, start_kubernetes, until
@@ -218,7 +219,7 @@ def main() -> bool:
     os.umask(0o022)  # other users enter the roots of containers
     start_kubernetes()
     results = []
-    for name, test in (globals() | vars(teams)).items():
+    for name, test in (globals() | vars(teams) | vars(service_accounts)).items():
         if name.startswith("test_") and all(part in name for part in sys.argv[1:]):
             try:
                 test()

@@ -51,7 +51,7 @@ def start_kubernetes() -> None:
     start("etcd --data-dir etcd")
     start(
         "kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs"
-        " --bind-address 127.0.0.1 --advertise-address 10.43.0.1"
+        " --bind-address 0.0.0.0 --advertise-address 10.43.0.1"
         " --service-cluster-ip-range 10.96.0.0/16 --authorization-mode RBAC"
         " --token-auth-file tokens.csv --service-account-key-file account.key"
         f" --service-account-signing-key-file account.key --service-account-issuer {SERVER}"
@@ -63,6 +63,7 @@ def start_kubernetes() -> None:
     start(
         "kube-controller-manager --kubeconfig config --leader-elect=false --secure-port 0"
         " --use-service-account-credentials --service-account-private-key-file account.key"
+        " --root-ca-file certs/apiserver.crt"
     )
     define_monitoring()
 

@@ -28,7 +28,7 @@ tolerations: []
 # Servers run on different nodes, unless you set `podAntiAffinity`. The pods of jobs get only `nodeAffinity`.
 affinity: {}
 priorityClassName: ""
-# An existing account. The pods need no permission, and get no token.
+# An existing account. The pods need no permission, and get a token only for `issuers`.
 serviceAccountName: ""
 
 # Each field replaces the same one in templates/_defaults.tpl, where the user and the groups are 7600.
@@ -69,6 +69,12 @@ ingress:
 # A secret with your own certificate for the servers: `tls.crt` and `tls.key`, and optionally `client-ca.crt` and
 # `crl.pem`. Running servers pick up its changes. See docs/operate/certificates.md.
 tlsSecret: ""
+
+# The servers' [[issuer]] settings: see docs/operate/sign-in.md. The files are those of `issuerSecret`.
+#   - { url: "https://login.example", caFile: ca.crt, clientSecretFile: client-secret }  # also tokenFile and jwksFile
+#   - { url: "https://kubernetes.default.svc.cluster.local", serviceAccount: true }  # uses the pod's own token and CA
+issuers: []
+issuerSecret: ""
 
 # The secret with the file `token.key`. That of a further group also has `invitation`.
 tokenKeySecret: token-key

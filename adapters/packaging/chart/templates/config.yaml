@@ -46,5 +46,20 @@ data:
     id = {{ add1 $ordinal }}
     {{- end }}
     {{- end }}
+    {{- range $.Values.issuers }}
+    {{- $files := dict }}
+    {{- if .serviceAccount }}
+    {{- $files = dict "caFile" "account/ca.crt" "tokenFile" "account/token" }}
+    {{- end }}
+    {{- range $key, $file := omit . "url" "serviceAccount" }}
+    {{- $_ := required (printf "an issuer has %s: set issuerSecret to the secret with that file" $key) $.Values.issuerSecret }}
+    {{- $_ = set $files $key (print "issuer/" $file) }}
+    {{- end }}
+    [[issuer]]
+    url = {{ quote .url }}
+    {{- range $key, $file := $files }}
+    {{ snakecase $key }} = "/etc/tenure/{{ $file }}"
+    {{- end }}
+    {{- end }}
   {{- end }}
 {{- end }}

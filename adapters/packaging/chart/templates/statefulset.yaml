@@ -1,4 +1,8 @@
 {{- if include "tenure.isEnabled" . -}}
+{{- $needsAccount := false }}
+{{- range .Values.issuers }}
+{{- $needsAccount = or $needsAccount .serviceAccount }}
+{{- end }}
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "tenure.configName" .) }}
 {{- if and $installed (ne (len $installed.data) (int .Values.size)) }}
 {{- fail (printf "this cluster has %d servers, and `size` adds and removes no member: set size=%[1]d, or restore a backup into a new installation" (len $installed.data)) }}
@@ -94,6 +98,12 @@ spec:
             {{- if .Values.tlsSecret }}
             - { name: tls, mountPath: /etc/tenure/tls, readOnly: true }
             {{- end }}
+            {{- if .Values.issuerSecret }}
+            - { name: issuer, mountPath: /etc/tenure/issuer, readOnly: true }
+            {{- end }}
+            {{- if $needsAccount }}
+            - { name: account, mountPath: /etc/tenure/account, readOnly: true }
+            {{- end }}
       volumes:
         - name: config
           configMap:
@@ -107,6 +117,19 @@ spec:
           secret:
             secretName: {{ quote . }}
             defaultMode: 288
+        {{- end }}
+        {{- with .Values.issuerSecret }}
+        - name: issuer
+          secret:
+            secretName: {{ quote . }}
+            defaultMode: 288
+        {{- end }}
+        {{- if $needsAccount }}
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: { path: token }
+              - configMap: { name: kube-root-ca.crt }
         {{- end }}
   volumeClaimTemplates:
     - metadata:
