@@ -12,6 +12,8 @@ from containers import PATIENCE_S, folder, run
 
 CHART = "adapters/packaging/chart"
 SERVER = "https://127.0.0.1:6443"
+# As in a real cluster, its keys are at another address: the advertised one.
+ISSUER = "https://localhost:6443"
 Object = dict[str, Any]
 
 
@@ -54,7 +56,7 @@ def start_kubernetes() -> None:
         " --bind-address 0.0.0.0 --advertise-address 10.43.0.1"
         " --service-cluster-ip-range 10.96.0.0/16 --authorization-mode RBAC"
         " --token-auth-file tokens.csv --service-account-key-file account.key"
-        f" --service-account-signing-key-file account.key --service-account-issuer {SERVER}"
+        f" --service-account-signing-key-file account.key --service-account-issuer {ISSUER}"
     )
     until(
         "the API server is ready",

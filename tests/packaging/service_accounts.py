@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 from containers import folder, run, status
-from control_plane import SERVER, Namespace, attempt, until
+from control_plane import ISSUER, Namespace, attempt, until
 
 GUIDE = Path("docs/operate/sign-in.md").read_text()
 ADDRESS = "127.0.0.1:7700"
@@ -14,7 +14,7 @@ ADDRESS = "127.0.0.1:7700"
 
 def issuer_settings(release: Namespace, here: Path) -> str:
     """Those of the chart. Writes their files below `here`, as the kubelet would project them."""
-    release.helm(f"size=1,issuers[0].url={SERVER},issuers[0].serviceAccount=true")
+    release.helm(f"size=1,issuers[0].url={ISSUER},issuers[0].serviceAccount=true")
     until("the pod is admitted", release.pods)
     pod = release.pods()["tenure-0"]["spec"]
     maps = {it["metadata"]["name"]: it["data"] for it in release.objects("configmaps")}
@@ -54,7 +54,7 @@ def test_a_service_account_signs_in_by_the_guide_with_the_settings_of_the_chart(
         run("curl", "-k", "--noproxy", "*", f"https://{ADDRESS}/ca.crt", "-o", here / "ca.crt")
         [commands] = re.findall(r"## Kubernetes\n.*?```sh\n(.*?)```", GUIDE, re.DOTALL)
         as_root = f'tenure() {{ "$TENURE" "$@" --root {config}; }}\n'
-        run("bash", "-ec", as_root + re.sub(r"https://\S+", SERVER, commands))
+        run("bash", "-ec", as_root + re.sub(r"https://\S+", ISSUER, commands))
 
         pod = pod_in(web, "--audience=tenure")
         done = attempt(*pod, "acquire", "web/1", "--ttl=1m")
