@@ -222,7 +222,7 @@ async fn connect_first_reachable<'a>(
             Ok((stream, ingress)) => {
                 return Ok(Connection {
                     stream,
-                    host: ingress.map_or(name, Ingress::host),
+                    host: ingress.map_or(name.trim_end_matches(":443"), Ingress::host),
                     prefix: ingress.map_or("", Ingress::path),
                 });
             }

@@ -10,7 +10,7 @@ use tenure_core::base::time::HostTime;
 use tenure_core::config::TrustRule;
 use tenure_rt::{lock, sync};
 
-mod code_limit;
+pub(crate) mod code_limit;
 mod document_cache;
 pub(crate) mod id_token;
 pub(crate) mod issuer_client;

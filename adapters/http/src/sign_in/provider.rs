@@ -1,7 +1,7 @@
 //! One identity provider: its discovery document, its keys, and its token endpoint.
 
 use super::SignInError;
-use super::code_limit::CodeLimit;
+use super::code_limit::{CodeLimit, CodeSender};
 use super::document_cache::DocumentCache;
 use super::id_token::{Claims, IdToken, IssuerKey};
 use super::issuer_client::{IssuerSettings, read_file};
@@ -10,7 +10,6 @@ use crate::client::url::Url;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
-use std::net::IpAddr;
 use std::sync::{Arc, Mutex};
 use tenure_rt::{clock, lock};
 
@@ -127,7 +126,7 @@ impl Provider {
     pub(crate) async fn redeem(
         self: &Arc<Self>,
         code: &AuthorizationCode,
-        from: Option<IpAddr>,
+        from: CodeSender,
     ) -> Result<String, SignInError> {
         let discovery = self.discovery_for_people().await?;
         let mut form = vec![

@@ -495,7 +495,7 @@ fn a_service_that_acts_on_behalf_of_a_user_has_its_own_rights() {
             on_behalf_of: Some(other.into()),
         };
         assert_eq!(identity.effective_name("dfs"), format!("dfs+{other}"));
-        identity.check_delegation("dfs")
+        identity.check_delegation("dfs", &Rights::default())
     };
     assert_eq!(check(&long), Ok(()));
     for name in ["", "a+b", "*", "\u{e9}", &format!("{long}x")] {

@@ -8,6 +8,7 @@ use crate::request::params::requests;
 use crate::response::json_document::{documents, json_ok_without_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::sign_in::SignInError;
+use crate::sign_in::code_limit::CodeSender;
 use crate::sign_in::id_token::{Claims, IdToken};
 use crate::sign_in::provider::{AuthorizationCode, Discovery};
 use std::collections::{BTreeMap, BTreeSet};
@@ -210,7 +211,12 @@ async fn sign_in_person(
         ));
     }
     let provider = context.state().sign_in.provider(&code.issuer);
-    let token = provider.redeem(code, context.client_ip()).await?;
+    let token = provider
+        .redeem(
+            code,
+            CodeSender::new(context.client_ip(), context.headers()),
+        )
+        .await?;
     let claims = provider.verify(&IdToken::parse(&token)?).await?;
     if claims.string("nonce") != Some(&code.nonce) {
         return Err(SignInError::Refused(
