@@ -4,6 +4,7 @@ The hosts have apt and the real package, and stand-ins for ssh and systemctl.
 """
 
 import contextlib
+import json
 import os
 import re
 import shlex
@@ -169,6 +170,8 @@ def rotates_the_token_key_and_never_overwrites_it(site: Site) -> None:
     site.use_token_key(new)
     site.play()
     site.client.execute("TENURE_API_KEY=@ci.key tenure lock deploy/a --endpoints one -- true")
+    [user] = json.loads(one.execute(f"tenure user ls -o json {ROOT}"))["users"]
+    one.execute(f"tenure user rm-key {user['api_keys'][0]['id']} {ROOT}")
     one.execute(rotate)
     new = one.execute("cat new.key")
     site.save_token_key(new)

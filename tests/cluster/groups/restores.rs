@@ -548,7 +548,10 @@ fn a_key_that_came_and_went_after_the_backup_of_home_stays_withdrawn() {
     groups.servers[HOME].kill();
     groups.servers[HOME] = groups.restore(HOME, &backup, &format!("--join {}", groups.http(1)));
     groups.wait_until_ready(HOME);
-    let request = format!("PUT /v1/api-keys/{}?user=leaked", id.as_str().expect("it is text"));
+    let request = format!(
+        "PUT /v1/api-keys/{}?user=leaked",
+        id.as_str().expect("it is text")
+    );
     let answer = groups.send(HOME, &request, &[]).json().to_string();
     assert!(answer.contains("was withdrawn"), "{answer}");
 }
@@ -562,5 +565,8 @@ fn a_lost_group_blocks_no_change_of_level_6_and_is_not_restored_below_it() {
     groups.servers[1].kill();
     groups.operate(HOME, &format!("user extend-key {}", key.trim()));
     let flags = format!("--max-level 5 --join {}", groups.http(HOME));
-    assert_refused(groups.restore(1, &backup, &flags), "the users of home need level 6");
+    assert_refused(
+        groups.restore(1, &backup, &flags),
+        "the users of home need level 6",
+    );
 }
