@@ -445,6 +445,11 @@ pub struct Plan {
 }
 
 impl Plan {
+    fn set_up_pauses(&mut self) {
+        self.set_faults(2 * SECOND, &[(Fault::Pause, 3), (Fault::PauseAll, 1)]);
+        self.nemesis.stall_mean = 3 * SECOND;
+    }
+
     /// The plan that `seed` draws.
     pub fn draw(scenario: Scenario, seed: u64) -> Self {
         let mut rand = Rand::stream(seed, "knobs");
@@ -478,10 +483,7 @@ impl Plan {
             }
             Scenario::Clocks => plan.set_up_clocks(&mut rand),
             Scenario::IdleFailover => plan.set_up_idle_failover(&mut rand),
-            Scenario::Pauses => {
-                plan.set_faults(2 * SECOND, &[(Fault::Pause, 3), (Fault::PauseAll, 1)]);
-                plan.nemesis.stall_mean = 3 * SECOND;
-            }
+            Scenario::Pauses => plan.set_up_pauses(),
             Scenario::PowerCuts => {
                 plan.set_faults(SECOND, &[(Fault::PowerCut, 3), (Fault::Crash, 1)]);
                 plan.nemesis.down_mean = 100 * MS;

@@ -24,7 +24,6 @@ mod reenter;
 mod renew;
 mod request_generation;
 mod request_timing;
-mod sign_in;
 mod tag_edits;
 mod taints;
 mod transfer;
@@ -393,6 +392,16 @@ impl Client {
         if let Some(which) = self.index.checked_rem(count) {
             self.principal = Principal::Key(KeyHash::of(user_name(which)));
             self.user = user_name(which).into();
+        }
+        self
+    }
+
+    /// The same client, which may sign in by a rule of its user.
+    pub fn with_sign_in(mut self, signs_in: bool) -> Self {
+        if signs_in {
+            let user = String::from_utf8_lossy(&self.user).into_owned();
+            self.user = format!("{user}+{}", crate::sign_in::NAME).into();
+            self.signs_in_as = Some(user);
         }
         self
     }

@@ -51,7 +51,6 @@ const HISTORY: Layers = Layers {
 const HTTP: Layers = Layers {
     folder: "adapters/http/src",
     order: &[
-        "hex",
         "client",
         "metrics",
         "transport",

@@ -7,7 +7,12 @@ use std::collections::BTreeSet;
 fn fields<'a>(code: &'a str, name: &str) -> Option<Vec<(&'a str, &'a str)>> {
     let (_, rest) = code.split_once(&format!("struct {name} {{\n"))?;
     let lines = rest.lines().take_while(|line| *line != "}");
-    let fields = lines.filter_map(|line| source::code(line).trim().split_once(": "));
+    let fields = lines.filter_map(|line| {
+        source::code(line)
+            .trim()
+            .trim_start_matches("pub ")
+            .split_once(": ")
+    });
     Some(fields.collect())
 }
 
@@ -37,7 +42,8 @@ fn documented(page: &str) -> BTreeSet<String> {
 
 #[test]
 fn the_reference_lists_the_keys_of_the_configuration_file() {
-    let files = source::files("adapters/server/src");
+    let mut files = source::files("adapters/server/src");
+    files.extend(source::files("adapters/http/src/state/sign_in"));
     let code: String = files.into_iter().map(|file| file.text).collect();
     let read = keys(&code, "SettingsFile").expect("the server declares the file's struct");
     let page = source::read("docs/reference/configuration.md");

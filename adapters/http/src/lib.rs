@@ -22,7 +22,6 @@ mod metrics;
 mod request;
 mod response;
 mod serve;
-mod sign_in;
 mod state;
 mod transport;
 mod ui;
@@ -34,8 +33,8 @@ pub use handlers::health::readiness_monitor::OnReadiness;
 pub use request::rotation_stage::{RotationStage, StageRequest};
 pub use request::typed_time;
 pub use serve::{HttpServerConfig, ServeError, require_loopback_address, serve, serve_not_ready};
-pub use sign_in::issuer_client::IssuerSettings;
 pub use state::last_backup::LastBackup;
+pub use state::sign_in::issuer_client::IssuerSettings;
 pub use state::token_derived_keys::{ClusterTlsInfo, Keyring, SharedKeyring, token_key_ids};
 
 #[cfg(test)]

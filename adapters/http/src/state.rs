@@ -7,4 +7,5 @@ pub(crate) mod node_gateway;
 pub(crate) mod node_watchdog;
 pub(crate) mod open_waits;
 pub(crate) mod server_status_cache;
+pub(crate) mod sign_in;
 pub(crate) mod token_derived_keys;

@@ -90,7 +90,11 @@ impl Server {
         settings: &'s Settings,
         report: &'s Reporter,
     ) -> BoxedFuture<'s, Result<Self, StartError>> {
-        Box::pin(Self::open(settings, report))
+        Box::pin(async move {
+            let server = Self::open(settings, report).await?;
+            report.on_listening();
+            Ok(server)
+        })
     }
 
     /// Checks the addresses and certificates as a start does, but opens no port.
@@ -137,7 +141,7 @@ impl Server {
         disk_usage::register_metrics(&registry, settings.data.clone(), history.clone());
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
         let (rotation, keyring) =
-            KeyRotation::new(settings, (&secrets, &security), &published, &sender);
+            KeyRotation::new(settings, &secrets, &security, &published, &sender);
         let served = HttpServerConfig {
             config: published.clone(),
             genesis: genesis.encode(),
@@ -167,7 +171,6 @@ impl Server {
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
         spawn_member_discovery(settings, &security, finder, &sender, host.status(), is_new);
-        report.on_listening();
         Ok(Self {
             host,
             sender,

@@ -311,9 +311,8 @@ impl Node {
             User::Local | User::Itself => return Ok(Bytes::new()),
         };
         let identity = request.identity();
-        identity
-            .check_delegation(name, rights)
-            .map_err(Failure::Invalid)?;
+        let delegation = identity.check_delegation(name, rights);
+        delegation.map_err(Failure::Invalid)?;
         let name = identity.effective_name(name);
         let logged = Bytes::copy_from_slice(identity.effective_name(user.name()).as_bytes());
         let verdict = self.check_rights((&name, &identity), request.zone, &request.ask);
@@ -326,10 +325,8 @@ impl Node {
             }
             Ok(()) => {
                 let zone = zone.map_or("", |zone| &zone.name);
-                (
-                    audit_log::audit_reason_if_allowed(request, &name, zone),
-                    Ok(logged),
-                )
+                let finding = audit_log::audit_reason_if_allowed(request, &name, zone);
+                (finding, Ok(logged))
             }
             Err(no) if is_done => {
                 let is_audited = enforcement == Enforcement::Warn;

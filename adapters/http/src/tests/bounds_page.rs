@@ -72,6 +72,7 @@ rows! {
     "Permissions of all users": RULES_MAX;
     "API keys": API_KEYS_MAX, API_KEY_MS_MAX;
     "Removed API keys that cannot be added again": WITHDRAWN_KEYS_MAX;
+    "Trust rules": TRUST_RULES_MAX, TRUST_RULE_BYTES_MAX, SIGNED_KEY_MS_MAX;
     "Open invitations": INVITES_MAX, INVITE_MS_MAX;
     "A server's address": ADDRESS_BYTES_MAX;
     "A server's location": LOCATION_BYTES_MAX;

@@ -233,44 +233,50 @@ pub(super) async fn record_upgrade_of_groups(world: &World) {
     drop(call.await);
 }
 
+/// A server at which the example of this operation succeeds.
+async fn world_for_example(operation: &ApiOperation) -> (World, BTreeMap<&'static str, String>) {
+    let (mut world, mut values) = world_of_examples().await;
+    match operation.id {
+        // The server of the examples has no disk.
+        "saveSnapshot" => {
+            let id = SnapshotId::default();
+            world = World::scripted(vec![vec![Reply::Snapshot { id }]]).await;
+        }
+        "acquireLock" => drop(values.insert("lock", "deploy/eu".to_owned())),
+        "removeZone" | "showZone" => {
+            values.insert("zone", "old".to_owned());
+            for address in ["/v1/zones/old", "/v1/zones/old?state=draining"] {
+                world.request(Method::PUT, address, &[], "").await;
+            }
+        }
+        "signIn" | "removeTrustRule" => {
+            values.insert(
+                "rule_id",
+                super::sign_in::trust(&world, "ci", "name_claim=sub").await,
+            );
+            values.insert("id_token", super::sign_in::valid_token());
+        }
+        "addUser" => drop(values.insert("user", "ann".to_owned())),
+        "approveMember" => drop(values.insert("member", "2".to_owned())),
+        "completeItem" | "failAttempt" => {
+            let taken = world.post("/v1/queues/deploys:take").await;
+            values.insert("lock", percent_encode(&taken.str("lock")));
+            values.insert("Lock-Token", taken.str("token"));
+        }
+        "moveZones" | "cancelMove" | "forgetGroup" | "syncGroup" | "setGroupAddress" => {
+            values.insert("message", group_restore_message(1));
+            prepare_group(&world, operation.id).await;
+        }
+        _ => {}
+    }
+    (world, values)
+}
+
 #[test]
 fn every_example_does_what_it_says() {
     test(async {
         for operation in OPERATIONS {
-            let (mut world, mut values) = world_of_examples().await;
-            match operation.id {
-                // The server of the examples has no disk.
-                "saveSnapshot" => {
-                    let id = SnapshotId::default();
-                    world = World::scripted(vec![vec![Reply::Snapshot { id }]]).await;
-                }
-                "acquireLock" => drop(values.insert("lock", "deploy/eu".to_owned())),
-                "removeZone" | "showZone" => {
-                    values.insert("zone", "old".to_owned());
-                    for address in ["/v1/zones/old", "/v1/zones/old?state=draining"] {
-                        world.request(Method::PUT, address, &[], "").await;
-                    }
-                }
-                "signIn" | "removeTrustRule" => {
-                    values.insert(
-                        "rule_id",
-                        super::sign_in::trust(&world, "ci", "name_claim=sub").await,
-                    );
-                    values.insert("id_token", super::sign_in::valid_token());
-                }
-                "addUser" => drop(values.insert("user", "ann".to_owned())),
-                "approveMember" => drop(values.insert("member", "2".to_owned())),
-                "completeItem" | "failAttempt" => {
-                    let taken = world.post("/v1/queues/deploys:take").await;
-                    values.insert("lock", percent_encode(&taken.str("lock")));
-                    values.insert("Lock-Token", taken.str("token"));
-                }
-                "moveZones" | "cancelMove" | "forgetGroup" | "syncGroup" | "setGroupAddress" => {
-                    values.insert("message", group_restore_message(1));
-                    prepare_group(&world, operation.id).await;
-                }
-                _ => {}
-            }
+            let (world, values) = world_for_example(operation).await;
             let headers = operation.accepted_headers();
             let headers = headers.filter(|name| operation.is_in_example(name));
             let headers: Vec<String> = headers

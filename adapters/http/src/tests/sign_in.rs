@@ -3,7 +3,7 @@
 use super::test_server::{TestResponse, World, test};
 use super::users::add;
 use crate::IssuerSettings;
-use crate::sign_in::SignInState;
+use crate::state::sign_in::SignInState;
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use http::Method;

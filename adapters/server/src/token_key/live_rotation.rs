@@ -47,7 +47,8 @@ impl KeyRotation {
     /// Starts with these secrets. The second result follows all changes.
     pub(crate) fn new(
         settings: &Settings,
-        (secrets, security): (&Secrets, &ServerTls),
+        secrets: &Secrets,
+        security: &ServerTls,
         config: &PublishedConfig,
         sender: &NodeSender,
     ) -> (Self, SharedKeyring) {

@@ -197,13 +197,6 @@ impl Workload {
             },
             21 => self.write(a, b, c),
             0..=6 => Operation::Acquire(Acquire {
-                parts: parts(a, c),
-                owner: None,
-                count: None,
-                search_hash: None,
-                pool: None,
-                detached: false,
-                trust_rule: None,
                 value: has_value.then(|| Bytes::from(vec![c; 3])),
                 reentrant: b >> 6 != 0,
                 life: match (c >> 1) % 4 {
@@ -219,6 +212,7 @@ impl Workload {
                 priority: [0, 0, 1, 9][(b >> 3) as usize % 4],
                 tolerates: tags([0, 0, 1, 3][(a >> 2) as usize % 4]),
                 any: (b % 5 == 4).then_some(c % 4),
+                ..Acquire::of(parts(a, c), Lifetime::Static)
             }),
             7 | 8 => Operation::Release {
                 key: grant_key,

@@ -46,7 +46,7 @@ fn first_of(
     );
     let security = security.expect("the key is good");
     let (_, published) = config_channel(config);
-    KeyRotation::new(&settings, (secrets, &security), &published, sender)
+    KeyRotation::new(&settings, secrets, &security, &published, sender)
 }
 
 /// While a file is written in parts, it may have only its first line for a moment.

@@ -1,30 +1,19 @@
 //! Clients that sign in, with keys that expire while they hold and wait.
 
-use super::{Client, ClientContext};
 use crate::check::log_replay::true_time_of_day;
 use crate::run::coverage::Mark;
 use crate::server::TOKEN_KEY;
+use crate::workload::ClientContext;
 use tenure_core::config::{Identity, Principal, Unauthenticated};
 use tenure_core::node::Secrets;
 use tenure_core::node::input::Request;
 use tenure_core::node::output::Failure;
 
-const NAME: &str = "ann";
-
-impl Client {
-    /// The same client, which may sign in by a rule of its user.
-    pub fn with_sign_in(mut self, signs_in: bool) -> Self {
-        if signs_in {
-            let user = String::from_utf8_lossy(&self.user).into_owned();
-            self.user = format!("{user}+{NAME}").into();
-            self.signs_in_as = Some(user);
-        }
-        self
-    }
-}
+/// The person who signs in as each user.
+pub(crate) const NAME: &str = "ann";
 
 /// Gives a request a new key, unless it is an operator's. A user without a rule gets one that no rule backs.
-pub(super) fn sign_in(user: &str, request: &mut Request, scene: &ClientContext<'_>) {
+pub(crate) fn sign_in(user: &str, request: &mut Request, scene: &ClientContext<'_>) {
     if request.principal == Principal::Local {
         return;
     }
@@ -46,7 +35,7 @@ pub(super) fn sign_in(user: &str, request: &mut Request, scene: &ClientContext<'
     request.on_behalf_of = identity.on_behalf_of;
 }
 
-pub(super) const fn mark_of_refusal(failure: &Failure) -> Mark {
+pub(crate) const fn mark_of_refusal(failure: &Failure) -> Mark {
     match failure {
         Failure::Unauthenticated(Unauthenticated::SignInExpired { .. }) => Mark::SignInExpired,
         Failure::Unauthenticated(Unauthenticated::TrustRuleRemoved) => Mark::TrustRuleRemoved,
