@@ -303,7 +303,7 @@ impl Context {
     pub(crate) fn reader(&self) -> Reader {
         let is_of_zone = is_zone_scoped(self.head.parts.uri.path());
         Reader {
-            principal: self.principal(),
+            principal: self.principal().account(),
             zone: is_of_zone.then(|| self.zone()),
         }
     }

@@ -175,7 +175,7 @@ impl Usage {
     /// Of the user with the most bytes, the connection that has kept the most for the longest time. So
     /// neither a small old backlog is chosen, nor a large answer that has just begun.
     fn choose_victim(&self) -> Option<u64> {
-        let user_of = |connection: &ConnectionUsage| *lock(&connection.state.user);
+        let user_of = |connection: &ConnectionUsage| lock(&connection.state.user).account();
         let mut users = BTreeMap::<Principal, usize>::new();
         for connection in self.connections.values() {
             *users.entry(user_of(connection)).or_default() += connection.bytes;

@@ -12,4 +12,5 @@ pub(crate) mod peers_file;
 pub(crate) mod permissions;
 pub(crate) mod require_keys_file;
 pub(crate) mod small_files;
+pub(crate) mod swap_time_file;
 pub(crate) mod wal_adapter;

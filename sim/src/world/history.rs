@@ -77,6 +77,9 @@ impl World {
     /// A server has started. It opens its history, and reads its wall clock.
     pub(super) fn open_history(&mut self, index: usize) {
         if self.plan.host.history.is_none() {
+            if self.plan.signs_in {
+                self.set_wall_clock(index);
+            }
             return;
         }
         if self.has_history_fault(|knobs| knobs.damage_ppm) {

@@ -28,6 +28,7 @@ impl<T> SearchQueue<T> {
 
     /// Returns false if there is no room for the search.
     pub(super) fn push(&mut self, user: Principal, search: T) -> bool {
+        let user = user.account();
         let own = self.by_user.get(&user).map_or(0, VecDeque::len);
         let len_max = if own < SEARCHES_OF_EACH_USER {
             SEARCHES_OF_ALL_USERS_MAX

@@ -49,7 +49,7 @@ pub struct Keyring {
     pub(crate) receipt_signers: Arc<[ReceiptSigner]>,
     key_signer: Arc<KeySigner>,
     /// Before this time, the server may have signed with another token key.
-    in_use_since: TimeOfDay,
+    pub in_use_since: TimeOfDay,
 }
 
 impl Keyring {

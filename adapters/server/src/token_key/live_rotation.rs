@@ -1,6 +1,7 @@
 //! Follows the file of the token key while the server runs, so that the key can be rotated. The
 //! server also compares its keys with those of the others.
 
+use crate::data_dir::swap_time_file;
 use crate::security::ServerTls;
 use crate::settings::Settings;
 use crate::token_key;
@@ -206,7 +207,13 @@ impl KeyRotation {
         self.is_agreed = is_agreed;
         if all_sign && !self.all_sign {
             self.all_sign = true;
-            let keyring = self.security.build_keyring(&self.secrets, true);
+            let mut keyring = self.security.build_keyring(&self.secrets, true);
+            if self.secrets.second_key_role() == Some(SecondKeyRole::Old) {
+                let data = self.data.clone();
+                let now = keyring.in_use_since;
+                let stored = run_blocking(move || swap_time_file::read_or_store(&data, &ours, now));
+                keyring.in_use_since = stored.await.unwrap_or(now);
+            }
             self.keyring.send_replace(keyring);
         }
         others_keys.join("; ")

@@ -95,6 +95,22 @@ impl SignedProof {
     }
 }
 
+impl Principal {
+    /// Whose share of a server's resources an authenticated client uses. A new sign-in gets no new share.
+    #[must_use]
+    pub const fn account(self) -> Self {
+        let Self::Signed(proof) = self else {
+            return self;
+        };
+        Self::Signed(SignedProof {
+            expiry: [0; 4],
+            frame_hash: [0; 3],
+            signature: [0; 16],
+            ..proof
+        })
+    }
+}
+
 impl fmt::Debug for SignedProof {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "SignedProof({}, ..)", self.rule)

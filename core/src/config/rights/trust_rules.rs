@@ -60,7 +60,7 @@ const PUBLIC_ISSUERS: [PublicIssuer; 3] = [
 ];
 
 /// Claims in which any account of any issuer can have the wanted value.
-const COMMON_CLAIMS: [&str; 12] = [
+const COMMON_CLAIMS: &[&str] = &[
     "iss",
     "aud",
     "azp",
@@ -73,6 +73,15 @@ const COMMON_CLAIMS: [&str; 12] = [
     "environment",
     "event_name",
     "pipeline_source",
+    "workflow",
+    "base_ref",
+    "head_ref",
+    "environment_protected",
+    "deployment_tier",
+    "runner_environment",
+    "project_visibility",
+    "repository_visibility",
+    "user_access_level",
 ];
 /// Claims that people choose, and that several may share.
 const DISPLAY_CLAIMS: [&str; 4] = ["name", "given_name", "family_name", "nickname"];

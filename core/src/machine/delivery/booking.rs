@@ -136,8 +136,10 @@ impl Machine {
     pub(in crate::machine) fn is_booking_forbidden(&self, ticket: &Ticket) -> bool {
         ticket.booking_state().is_some_and(|state| {
             let user = core::str::from_utf8(self.user_name(ticket.user())).unwrap_or_default();
-            state == BookingState::Forbidden
-|| matches!(state, BookingState::Waiting(Some(rule)) if self.shared.rights().find_trust_rule(rule).is_none())
+            let BookingState::Waiting(rule) = state else {
+                return true;
+            };
+            rule.is_some_and(|it| self.shared.rights().find_trust_rule(it).is_none())
                 || self
                     .removed_users
                     .contains(delegating_service_of(user).as_bytes())

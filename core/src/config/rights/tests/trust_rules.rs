@@ -36,7 +36,7 @@ fn a_rule_that_would_admit_strangers_is_refused() {
         ("https://accounts.google.com", "locale=en", "hd=example.com"),
         (
             "https://git.example",
-            "/ref=main aud=locks name=Ann",
+            "/ref=main project_visibility=private name=Ann",
             "groups=qa",
         ),
         ("https://git.example", "", "sub=7"),

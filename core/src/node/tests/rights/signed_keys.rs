@@ -212,3 +212,19 @@ fn a_booking_ends_only_with_its_rule_and_another_claim_also_with_its_key() {
         assert_eq!(is_free(&world), !is_served, "{is_booking} {removed:?}");
     }
 }
+
+#[test]
+fn all_keys_of_a_person_have_one_account() {
+    let account = |name, at| {
+        let key = Secrets::new(TOKEN_KEY).key_signer().issue(
+            &TrustRule::sample("qa", 1),
+            name,
+            at,
+            None,
+            "20cd",
+        );
+        Identity::of_api_key(key).principal.account()
+    };
+    assert_eq!(account("ann", START), account("ann", TimeOfDay::ZERO));
+    assert_ne!(account("ann", START), account("bob", START));
+}
