@@ -28,7 +28,6 @@ pub mod run;
 pub mod scenario;
 pub mod scripted;
 pub mod server;
-mod sign_in;
 pub mod workload;
 pub mod world;
 

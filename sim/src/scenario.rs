@@ -16,6 +16,7 @@ mod members;
 mod processing_time;
 mod rights_changes;
 mod second_failures;
+pub(crate) mod sign_in;
 mod snapshots;
 mod swarm;
 mod tiny_capacities;

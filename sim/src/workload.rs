@@ -400,7 +400,7 @@ impl Client {
     pub fn with_sign_in(mut self, signs_in: bool) -> Self {
         if signs_in {
             let user = String::from_utf8_lossy(&self.user).into_owned();
-            self.user = format!("{user}+{}", crate::sign_in::NAME).into();
+            self.user = format!("{user}+{}", crate::scenario::sign_in::NAME).into();
             self.signs_in_as = Some(user);
         }
         self

@@ -623,7 +623,9 @@ impl Client {
             Failure::Unauthenticated(_) | Failure::Forbidden(_)
                 if self.principal != Principal::Local =>
             {
-                scene.marks.hit(crate::sign_in::mark_of_refusal(failure));
+                scene
+                    .marks
+                    .hit(crate::scenario::sign_in::mark_of_refusal(failure));
             }
             Failure::Unauthenticated(_) | Failure::Forbidden(_) | Failure::NoSuchZone => {
                 let detail = format!("{:?}: {failure}", op.kind);

@@ -592,7 +592,7 @@ impl Client {
         let attempts = op.sent;
         op.request.timing = timing;
         if let Some(user) = &self.signs_in_as {
-            crate::sign_in::sign_in(user, &mut op.request, scene);
+            crate::scenario::sign_in::sign_in(user, &mut op.request, scene);
         }
         op.vary_candidates();
         scene.actions.push(ClientAction::Send {

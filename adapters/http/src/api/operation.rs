@@ -27,7 +27,14 @@ use tenure_core::wire::codes::{
 /// The error codes of all operations that change something.
 const CHANGE_ERRORS: &[Code] = &[OUTCOME_UNKNOWN, DISK_FULL, TOO_LONG, UNSUPPORTED_MEDIA_TYPE];
 /// The error codes of all operations.
-const COMMON_ERRORS: &[Code] = &[BUSY, NO_QUORUM, NOT_READY, UNAUTHENTICATED, FORBIDDEN];
+const COMMON_ERRORS: &[Code] = &[
+    BUSY,
+    NO_QUORUM,
+    NOT_READY,
+    UNAUTHENTICATED,
+    FORBIDDEN,
+    INVALID,
+];
 
 type HandlerFuture = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
@@ -217,7 +224,7 @@ impl ApiOperation {
         let sets: [(bool, &[Code]); 14] = [
             (is_of_zone, &[UNKNOWN_ZONE]),
             (has_fields, &[BAD_VALUE, UNKNOWN_FIELD]),
-            (has_fields && is_change, &[INVALID, INVALID_COMMAND_BODY]),
+            (has_fields && is_change, &[INVALID_COMMAND_BODY]),
             (!self.required.is_empty(), &[MISSING]),
             (has("Lock-Token"), &[BAD_PROOF]),
             (has("Lock-Session"), &[BAD_PROOF, SESSION_GONE, MISSING]),

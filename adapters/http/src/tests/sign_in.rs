@@ -255,7 +255,7 @@ fn a_signed_admin_changes_no_user_key_or_permission() {
         let rule = trust(&world, "ops", "name_claim=sub").await;
         let key = signed_key(&world, "ops", clock::time_of_day());
         let users = world.get("/v1/users").await.json();
-        let stored = users["users"][0]["api_keys"][0]["id"]
+        let stored = users["users"][0]["api_keys"][0]["hash"]
             .as_str()
             .expect("it has one");
         for call in [

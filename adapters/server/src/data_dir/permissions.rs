@@ -17,6 +17,7 @@ const OTHERS: u32 = 0o077;
 pub(crate) fn restrict_to_owner(dir: &Path) {
     let own = [
         key_usage_file::NAME,
+        super::swap_time_file::NAME,
         last_backup_file::NAME,
         members_file::NAME,
         peers_file::NAME,

@@ -138,14 +138,11 @@ fn a_server_that_joins_hears_no_token_key_while_there_are_two() {
 #[test]
 fn a_restart_keeps_the_time_of_the_swap_but_not_that_of_another_rotation() {
     let long_ago = tenure_core::base::time::TimeOfDay::from_millis(7);
-    for (ids, is_kept) in [
-        (crate::token_key::key_id(&swapped()), true),
-        ("a+b".into(), false),
-    ] {
+    for (ids, is_kept) in [(token_key::key_id(&swapped()), true), ("a+b".into(), false)] {
         let data = tempfile::tempdir().expect("there is room");
         crate::data_dir::swap_time_file::read_or_store(data.path(), &ids, long_ago);
         let (mut rotation, keyring) = first_of(1, data.path(), &swapped(), &NodeSender::new().0);
-        tenure_rt::block_on(rotation.compare_keys_with_peers()).expect("the runtime starts");
+        block_on(rotation.compare_keys_with_peers()).expect("the runtime starts");
         assert_eq!(keyring.current().in_use_since == long_ago, is_kept);
     }
 }
