@@ -436,8 +436,17 @@ impl Driver {
 
     /// Sends what the core's client has to send, and handles all its outputs.
     fn flush_outputs(&mut self) {
-        self.access_warnings
-            .report(&mut self.client, &*self.listeners.on_warning);
+        let refusal = self.client.take_renewal_refusal();
+        self.access_warnings.report(
+            self.client.take_key_expiry(),
+            refusal.as_deref(),
+            &*self.listeners.on_warning,
+        );
+        if refusal.is_some()
+            && let Some(file) = &mut self.credential_file
+        {
+            file.on_renewal_refused();
+        }
         self.step_core(Input::Flush);
         while !self.outputs.is_empty() {
             self.settle_optional_zone();

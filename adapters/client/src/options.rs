@@ -38,7 +38,7 @@ pub struct Options {
     pub(crate) settings: Settings,
     pub(crate) refusal_timeout: Option<Duration>,
     pub(crate) api_key_file: Option<PathBuf>,
-    pub(crate) api_key_source: Option<fn() -> Option<String>>,
+    pub(crate) api_key_source: Option<fn(bool) -> Option<String>>,
     pub(crate) certificate: Option<ClientCertificate>,
     pub(crate) routes: RouteSettings,
     pub(crate) key_poll_interval: Duration,
@@ -316,9 +316,9 @@ impl Options {
     }
 
     /// Asks `source` for a successor of [`Self::api_key`], as [`Self::api_key_file`] reads a file. It runs
-    /// in a thread of its own.
+    /// in a thread of its own. Its argument tells whether the servers have refused a renewal with the last key.
     #[must_use]
-    pub const fn api_key_source(mut self, source: fn() -> Option<String>) -> Self {
+    pub const fn api_key_source(mut self, source: fn(bool) -> Option<String>) -> Self {
         self.api_key_source = Some(source);
         self
     }

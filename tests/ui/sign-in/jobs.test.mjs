@@ -74,6 +74,17 @@ test("the Action keeps its lock, and its position in the queue, over several key
   for (const each of [first, second]) assert.doesNotMatch((await (await each).post()).log, /::warning/);
 });
 
+test("the Action's renewals and post step go on under the successor of their trust rule", async () => {
+  await site.configure(rule("moved", 45));
+  const services = [await tokenService({ repository_owner_id: "45" }), await tokenService({ repository_owner_id: "45" })];
+  const idle = await job(services[0].variables, { lock: "deploy/idle", ttl: "10m" }).main();
+  const renewing = await job(services[1].variables, { lock: "deploy/renewing", ttl: "30s" }).main();
+  const [, id] = (await site.admin("tenure user ls")).match(/^moved +([0-9a-f]{8}) /m);
+  await site.configure(`tenure user untrust ${id}\n${rule("moved", 45)}`);
+  await until(() => services[1].tokens.length > 1);
+  for (const each of [idle, renewing]) assert.match((await each.post()).log, /released deploy/);
+});
+
 test("if the Action cannot renew its key, it warns, and stops the work before the lock ends", { timeout: 180_000 }, async (context) => {
   const github = await tokenService(BRIEF);
   const workflow = new Workflow(site.path(""), { variables: { ...site.machine(), ...github.variables } });

@@ -234,11 +234,19 @@ pub(crate) fn is_cluster_authority_id(id: &str) -> bool {
 
 /// The API key of this process for its next connection, if it has one.
 pub(crate) fn api_key() -> Option<String> {
+    next_api_key(false)
+}
+
+/// If the servers refuse the last key, its trust rule may have been replaced. This then blocks, to sign in again.
+fn next_api_key(is_refused: bool) -> Option<String> {
+    if is_refused {
+        renewal::renew_refused_key();
+    }
     let access = CREDENTIALS.get()?;
     let first = access.settings.api_key()?;
     let found = match &access.api_key_file {
         Some(file) => api_key_in(file).ok(),
-        None => renewal::current_key().or_else(|| key_of_later_login(first)),
+        None => renewal::current_key().or_else(|| key_of_later_login(first, is_refused)),
     };
     let mut latest = lock(&LATEST_KEY);
     // A file that is being replaced may be away or incomplete for a moment.
@@ -249,15 +257,17 @@ pub(crate) fn api_key() -> Option<String> {
 }
 
 /// A person who signs in again also extends the commands that are running.
-fn key_of_later_login(first: &str) -> Option<String> {
+fn key_of_later_login(first: &str, is_refused: bool) -> Option<String> {
     // The same name may sign in as another user, or at another cluster.
     let rule_of = |key: &str| match Identity::of_api_key(key).principal {
         Principal::Signed(proof) => Some(proof.rule()),
         _ => None,
     };
-    let rule = rule_of(first).filter(|_| !has_credential_variable())?;
-    saved_login::api_key()
-        .filter(|it| rule_of(it) == Some(rule) && renewal::has_same_name(it, first))
+    let rule = rule_of(lock(&LATEST_KEY).as_deref().unwrap_or(first))
+        .filter(|_| !has_credential_variable())?;
+    let saved = saved_login::api_key().filter(|it| renewal::has_same_name(it, first))?;
+    let is_same_cluster = authority_in_api_key(&saved) == authority_in_api_key(first);
+    (rule_of(&saved) == Some(rule) || (is_refused && is_same_cluster)).then_some(saved)
 }
 
 /// The key in use, if it is a signed one. This reads no file.
@@ -286,7 +296,7 @@ pub(crate) fn apply_to_options(options: Options) -> Options {
         .on_members(on_members)
         .on_warning(notes::warn_once);
     match &access.api_key_file {
-        _ if signed_key().is_some() => options.api_key_source(api_key),
+        _ if signed_key().is_some() => options.api_key_source(next_api_key),
         Some(file) => options.api_key_file(file),
         None => options,
     }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
-use tenure_core::client::Client;
 use tenure_core::config::{SignedKey, key_expiry_warning};
 use tenure_rt::clock;
 
@@ -41,14 +40,19 @@ impl AccessWarnings {
         }
     }
 
-    pub(super) fn report(&mut self, client: &mut Client, warn: impl Fn(&str)) {
-        if let Some(left) = client.take_key_expiry()
+    pub(super) fn report(
+        &mut self,
+        key_expiry: Option<Duration>,
+        refusal: Option<&str>,
+        warn: impl Fn(&str),
+    ) {
+        if let Some(left) = key_expiry
             && clock::now() >= self.expiry_at
         {
             self.expiry_at = clock::now().plus(EXPIRY_INTERVAL);
             warn(&expiry_warning(self.signed_key.is_some(), left));
         }
-        if let Some(reason) = client.take_renewal_refusal()
+        if let Some(reason) = refusal
             && clock::now() >= self.refusal_at
         {
             self.refusal_at = clock::now().plus(REFUSAL_INTERVAL);

@@ -22,6 +22,9 @@ const FRESH_KEY_TIMEOUT: Duration = Duration::from_millis(200);
 /// How often the file is read at most, at the end of a signed key.
 const SIGNED_KEY_POLL_MIN: Duration = Duration::from_millis(250);
 
+/// How soon the file is read after a refused renewal.
+const REFUSAL_POLL_DELAY: Duration = Duration::from_secs(1);
+
 /// The result of a read of the file. `None` while the read runs.
 type ReadResult = watch::Receiver<Option<Result<Credential, String>>>;
 
@@ -37,15 +40,15 @@ pub(super) enum Credential {
 #[derive(Clone)]
 enum Source {
     ApiKey(PathBuf),
-    Function(fn() -> Option<String>),
+    Function(fn(bool) -> Option<String>),
     Certificate(CertificateFiles),
 }
 
 impl Source {
-    fn read(&self) -> io::Result<Credential> {
+    fn read(&self, is_refused: bool) -> io::Result<Credential> {
         match self {
             Self::ApiKey(path) => api_key_in(path).map(Credential::ApiKey),
-            Self::Function(source) => source()
+            Self::Function(source) => source(is_refused)
                 .map(Credential::ApiKey)
                 .ok_or(io::ErrorKind::NotFound.into()),
             Self::Certificate(files) => files.read().map(Credential::Certificate),
@@ -58,6 +61,8 @@ pub(super) struct CredentialFile {
     source: Source,
     /// The newest key that the client knows.
     current: Option<Credential>,
+    /// Whether a renewal was refused since the last read.
+    is_refused: bool,
     poll_interval: Duration,
     next_poll: HostTime,
     last_read: Option<ReadResult>,
@@ -80,6 +85,7 @@ impl CredentialFile {
                 .clone()
                 .map(Credential::Certificate)
                 .or(api_key.map(Credential::ApiKey)),
+            is_refused: false,
             poll_interval: options.key_poll_interval,
             next_poll: clock::now().plus(options.key_poll_interval),
             last_read: None,
@@ -111,6 +117,12 @@ impl CredentialFile {
         is_other
     }
 
+    /// The usual interval may be longer than the rest of a lease.
+    pub(super) fn on_renewal_refused(&mut self) {
+        self.is_refused = true;
+        self.next_poll = self.next_poll.min(clock::now().plus(REFUSAL_POLL_DELAY));
+    }
+
     /// A signed key may expire within the usual interval, and a waiting claim would end with it.
     fn poll_delay(&self) -> Duration {
         if let Some(Credential::ApiKey(key)) = &self.current
@@ -131,7 +143,9 @@ impl CredentialFile {
         }
         let (sender, receiver) = watch::channel(None);
         let source = self.source.clone();
-        let read = move || sender.send_replace(Some(source.read().map_err(|it| it.to_string())));
+        let is_refused = std::mem::take(&mut self.is_refused);
+        let read =
+            move || sender.send_replace(Some(source.read(is_refused).map_err(|it| it.to_string())));
         let thread = std::thread::Builder::new().name("api-key-file".to_owned());
         drop(thread.spawn(read)); // a failure closes the channel
         self.last_read.insert(receiver).clone()
@@ -162,6 +176,7 @@ pub(super) async fn wait_until_replaced(file: &mut Option<CredentialFile>) {
         );
         if found.is_some() && found != file.current {
             file.current = found;
+            file.is_refused = false;
             return;
         }
     }

@@ -7,7 +7,7 @@ import { release, renew } from "./grant.mjs";
 import { connect, restoreClientVariables } from "./inputs.mjs";
 import { isRunning } from "./processes.mjs";
 import { CHECK_MS, command, input, log, messageOf } from "./runner.mjs";
-import { repeatWarning, restoreKey } from "./sign-in.mjs";
+import { repeatWarning, restoreKey, withSignIn } from "./sign-in.mjs";
 
 /** @import { State } from "./grant.mjs" */
 
@@ -29,7 +29,8 @@ export async function verify({ grant, variables, members, lossFile, login }, { u
     if (login) await restoreKey(login);
     const client = connect(members);
     const advice = `another job may have had it. ${history}`;
-    const isHeld = await client.verify(lock, fence, { unlessRevoked }).catch((error) => {
+    const check = () => client.verify(lock, fence, { unlessRevoked });
+    const isHeld = await withSignIn(client, login, check).catch((error) => {
         throw new Error(`cannot verify the lock ${lock} (${messageOf(error)}): ${advice}`);
     });
     if (isHeld) return client;

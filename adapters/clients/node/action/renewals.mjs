@@ -5,7 +5,7 @@ import { now, timerMillis } from "../dist/cjs/time.js";
 import { renew } from "./grant.mjs";
 import { connect } from "./inputs.mjs";
 import { messageOf } from "./runner.mjs";
-import { keepSignedIn } from "./sign-in.mjs";
+import { keepSignedIn, withSignIn } from "./sign-in.mjs";
 
 /** @typedef {{ reason: string, stopAt: number, killAt: number }} Loss */
 
@@ -64,7 +64,11 @@ export class Renewals {
     async #renew() {
         const { grant, ttl } = this.#state;
         const sent = now();
-        const { ttl_ms, remaining_ms, revoked_ms } = await renew(this.#client, grant, ttl, this.#signal);
+        const answer = renew(this.#client, grant, ttl, this.#signal);
+        const { ttl_ms, remaining_ms, revoked_ms } = await answer.catch((error) => {
+            if (this.#state.login && hasCode(error, "unauthenticated")) this.#isSignedOut = true;
+            throw error;
+        });
         this.#isSignedOut = false;
         this.#renewAt = sent + ttl / 3;
         this.#expiresAt = sent + Math.min(remaining_ms ?? ttl_ms, revoked_ms ?? Infinity) * TRUSTED;
@@ -75,11 +79,12 @@ export class Renewals {
         while (!this.#isLost) {
             try {
                 await setTimeout(timerMillis(this.#renewAt - now()), undefined, { signal: this.#signal });
-                await this.#renew();
+                // No key can save a lease that ran out under refusals.
+                const login = this.#isSignedOut && this.isOverdue ? undefined : this.#state.login;
+                await withSignIn(this.#client, login, () => this.#renew(), this.#signal);
             } catch (error) {
                 if (this.#signal.aborted) return;
                 this.#isLost = hasCode(error, "not-held", "fence-mismatch");
-                if (this.#state.login && hasCode(error, "unauthenticated")) this.#isSignedOut = true;
                 if (!this.#isLost) console.error(`a renewal failed: ${messageOf(error)}`);
                 this.#renewAt = now() + RETRY_MS;
             }

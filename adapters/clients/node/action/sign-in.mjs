@@ -48,6 +48,18 @@ async function exchange(client, login, signal) {
     log(`signed in as ${name}`);
 }
 
+/** Repeats a call with a new key if the cluster refuses the old one, whose trust rule may have been replaced.
+ * @type {<T>(client: Client, login: Login | undefined, call: () => Promise<T>, signal?: AbortSignal) => Promise<T>} */
+export async function withSignIn(client, login, call, signal) {
+    try {
+        return await call();
+    } catch (error) {
+        if (!login || !hasCode(error, "unauthenticated")) throw error;
+        await exchange(client, login, signal).catch(() => Promise.reject(error));
+        return call();
+    }
+}
+
 /** Renews the key at half of its life, until the signal aborts.
  * @type {(client: Client, login: Login, signal: AbortSignal) => Promise<void>} */
 export async function keepSignedIn(client, login, signal) {

@@ -1,4 +1,4 @@
-//! Exchanges the ID token again when half of the key's life has passed.
+//! Exchanges the ID token again when half of the key's life has passed, or the servers refuse the key.
 //!
 //! Only a process that asks for its key renews it. So the wrapper of `lock` and `work` leaves that to its
 //! keepers, which pass the key on in the notes.
@@ -15,6 +15,9 @@ use tenure_core::config::SignedKey;
 use tenure_rt::{block_on, clock};
 
 const RETRY_MS_MIN: u64 = 1000;
+
+/// Held during an exchange.
+static RUNNING: Mutex<()> = Mutex::new(());
 
 /// A key from an ID token. The times are those of this machine's wall clock, which may differ from
 /// the servers', and goes on during a suspension.
@@ -97,11 +100,20 @@ pub(in crate::connect) fn current_key() -> Option<String> {
 
 /// Blocks, so the thread must have no runtime.
 pub(in crate::connect) fn renew_if_due() {
-    static RUNNING: Mutex<()> = Mutex::new(());
     if let Ok(_only) = RUNNING.try_lock()
         && let Some(renewal) = notes::renewal().filter(Renewal::is_due)
     {
         let next = renewal.fetch_successor();
         notes::set_renewal(next.unwrap_or_else(|exit| renewal.postpone(&exit)));
+    }
+}
+
+/// Blocks, like [`renew_if_due`]. The client has warned of the refusal, and calls again while it lasts.
+pub(in crate::connect) fn renew_refused_key() {
+    if let Ok(_only) = RUNNING.try_lock()
+        && let Some(renewal) = notes::renewal()
+        && let Ok(next) = renewal.fetch_successor()
+    {
+        notes::set_renewal(next);
     }
 }

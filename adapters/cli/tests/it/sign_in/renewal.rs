@@ -70,3 +70,32 @@ fn a_holder_that_cannot_renew_is_told_before_and_after_the_end() {
     assert!(output.contains("the sign-in has expired, so"), "{output}");
     assert!(!output.contains("to extend it"), "{output}");
 }
+
+#[test]
+fn holders_go_on_under_the_successor_of_their_trust_rule() {
+    let site = Site::new("1h");
+    let sign_in = || {
+        succeed(&mut site.job("login --key-file key"));
+        succeed(&mut site.job(&format!("login 127.0.0.1:{}", site.port)));
+    };
+    // The command outlasts the lease that it had at the replacement.
+    let hold = |name: &str| format!("lock {name} --ttl 15s {HOLD};sleep~15");
+    sign_in();
+    let mut jobs = [
+        start_holder(&mut site.job(&hold("a"))),
+        start_holder(&mut site.with_key("@key", &hold("b"))),
+        start_holder(&mut site.command(&hold("c"))),
+    ];
+    site.operate(&format!("user untrust {}", site.rule_id()));
+    site.operate(&format!("user trust ci {RULE}"));
+    sign_in();
+    site.write("end", "");
+    for job in &mut jobs {
+        assert!(
+            job.wait_for_exit(2 * PATIENCE).success(),
+            "{}",
+            job.output()
+        );
+        assert!(!job.output().contains("not released"), "{}", job.output());
+    }
+}

@@ -156,3 +156,33 @@ impl TokenClaims for Claims {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Claims;
+    use serde_json::json;
+    use tenure_core::config::{TrustRule, TrustRuleId};
+
+    #[test]
+    fn a_token_that_was_issued_to_another_client_admits_no_person() {
+        let rule = TrustRule {
+            id: TrustRuleId::default(),
+            user: "qa".into(),
+            issuer: "https://login.example".into(),
+            audience: "locks".into(),
+            claims: [].into(),
+            name_claim: "sub".into(),
+            key_ttl_ms: TrustRule::DEFAULT_KEY_TTL_MS,
+            longest_key_ttl_ms: 0,
+            redirect_uris: ["https://locks.example/ui".into()].into(),
+        };
+        let admits = |audiences: &[&str], party: Option<&str>| {
+            let claims = json!({"iss": rule.issuer, "sub": "ann", "aud": audiences, "azp": party});
+            rule.name_for(&Claims(claims)).is_ok()
+        };
+        assert!(admits(&["locks"], None));
+        assert!(admits(&["locks", "shop"], Some("locks")));
+        assert!(!admits(&["locks"], Some("shop")));
+        assert!(!admits(&["locks", "shop"], None));
+    }
+}
