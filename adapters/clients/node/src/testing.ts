@@ -1,10 +1,11 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
 import { type AddressInfo, type Socket, createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, join, resolve } from "node:path";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
 import type { ClientOptions } from "./settings/settings.js";
@@ -16,7 +17,7 @@ const STARTS = 10;
 const PORT_MAX = 65_000;
 
 export interface TestServerOptions {
-    /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`. */
+    /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`, else that of `tenure-bin`. */
     program?: string;
 }
 
@@ -32,7 +33,7 @@ export interface TestServer extends AsyncDisposable {
 
 /** Starts `tenure serve --dev` on a free port, with empty data, and waits until it is ready. */
 export async function startServer({
-    program = process.env["TENURE"] || "tenure",
+    program = process.env["TENURE"] || installedProgram(),
 }: TestServerOptions = {}): Promise<TestServer> {
     for (let starts = 1; ; starts += 1) {
         const server = new DevServer(program, await freePort());
@@ -43,6 +44,29 @@ export async function startServer({
             await server.stop();
             if (starts === STARTS || !/\bin use\b/i.test((error as Error).message)) throw error;
         }
+    }
+}
+
+function installedProgram(): string {
+    const folders = process.env["PATH"]?.split(delimiter) ?? [];
+    if (folders.some((folder) => existsSync(join(folder, "tenure")))) return "tenure";
+    // An ES bundle has no `__filename`.
+    for (const base of [resolve("package.json"), ...(typeof __filename === "string" ? [resolve(__filename)] : [])]) {
+        const load = createRequire(base);
+        const launcher = fileOf("tenure-bin", load);
+        if (launcher) return (load(launcher) as { programPath(): string }).programPath();
+        const program = fileOf(`tenure-bin-${process.platform}-${process.arch}/bin/tenure`, load);
+        if (program) return program;
+    }
+    return "tenure";
+}
+
+function fileOf(name: string, load: NodeJS.Require): string | undefined {
+    try {
+        return load.resolve(name);
+    } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "MODULE_NOT_FOUND") throw error;
+        return undefined;
     }
 }
 
@@ -57,12 +81,22 @@ async function freePort(): Promise<number> {
 
 /** A signal ends this process without the event `exit`. A shell then sees its input end, and cleans up. */
 function endWithThisProcess(server: ChildProcess, folder: string): void {
-    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const words = ["-c", 'read -r line; kill -9 "-$1"; rm -rf "$2"', "sh", String(server.pid), folder];
     const shell = spawn("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     shell.on("error", () => {}); // without a shell, only `exit` cleans up
     shell.unref();
     (shell.stdin as Socket).unref();
     server.once("exit", () => shell.kill("SIGKILL")); // another process may get the server's id
+}
+
+/** The program may be a launcher, such as the command of `tenure-bin`, which cannot pass on SIGKILL. */
+function killGroup(leader: ChildProcess): void {
+    if (leader.pid === undefined || !leader.kill("SIGKILL")) return;
+    try {
+        process.kill(-leader.pid, "SIGKILL");
+    } catch {
+        // The group has no other process.
+    }
 }
 
 const running = new Set<DevServer>();
@@ -80,13 +114,14 @@ class DevServer implements TestServer {
         this.url = `http://127.0.0.1:${port}`;
         const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TENURE_")));
         const words = ["serve", "--dev", "--port", String(port), "--data", join(this.#folder, "data")];
-        const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
+        const child = (this.#child = spawn(program, words, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
         if (child.pid !== undefined) endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text: string) => (log = (log + text).slice(-4000)));
         this.#ended = new Promise((resolve) => {
-            const advice = "install Tenure, and put it in the PATH or set TENURE";
+            const advice =
+                "install Tenure, and put it in the PATH or set TENURE. Each release has it as npm packages, tenure-bin-*.tgz";
             child.on("error", (cause) => resolve(new Error(`cannot run ${program}: ${advice}`, { cause })));
             child.on("close", () => resolve(new Error(`${program} serve has ended: ${log.trim()}`)));
         });
@@ -114,7 +149,7 @@ class DevServer implements TestServer {
     async stop(): Promise<void> {
         await Promise.all(this.#clients.splice(0).map((client) => client.close()));
         for (const handle of this.#handles) handle.ref();
-        this.#child.kill("SIGKILL");
+        killGroup(this.#child);
         await this.#ended;
         this.kill();
     }
@@ -122,7 +157,7 @@ class DevServer implements TestServer {
     /** Ends the server and removes its data, without waiting. */
     kill(): void {
         running.delete(this);
-        this.#child.kill("SIGKILL");
+        killGroup(this.#child);
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }
 

@@ -2,7 +2,7 @@
 import { Client } from "./client.js";
 import type { ClientOptions } from "./settings/settings.js";
 export interface TestServerOptions {
-    /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`. */
+    /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`, else that of `tenure-bin`. */
     program?: string;
 }
 /** A temporary server on loopback. It keeps no process alive, and ends when the process does, even by a signal. */

@@ -5,6 +5,7 @@ exports.startServer = startServer;
 const node_child_process_1 = require("node:child_process");
 const node_events_1 = require("node:events");
 const node_fs_1 = require("node:fs");
+const node_module_1 = require("node:module");
 const node_net_1 = require("node:net");
 const node_os_1 = require("node:os");
 const node_path_1 = require("node:path");
@@ -16,7 +17,7 @@ const STARTS = 10;
 /** The highest `--port` that the server accepts. */
 const PORT_MAX = 65_000;
 /** Starts `tenure serve --dev` on a free port, with empty data, and waits until it is ready. */
-async function startServer({ program = process.env["TENURE"] || "tenure", } = {}) {
+async function startServer({ program = process.env["TENURE"] || installedProgram(), } = {}) {
     for (let starts = 1;; starts += 1) {
         const server = new DevServer(program, await freePort());
         try {
@@ -30,6 +31,32 @@ async function startServer({ program = process.env["TENURE"] || "tenure", } = {}
         }
     }
 }
+function installedProgram() {
+    const folders = process.env["PATH"]?.split(node_path_1.delimiter) ?? [];
+    if (folders.some((folder) => (0, node_fs_1.existsSync)((0, node_path_1.join)(folder, "tenure"))))
+        return "tenure";
+    // An ES bundle has no `__filename`.
+    for (const base of [(0, node_path_1.resolve)("package.json"), ...(typeof __filename === "string" ? [(0, node_path_1.resolve)(__filename)] : [])]) {
+        const load = (0, node_module_1.createRequire)(base);
+        const launcher = fileOf("tenure-bin", load);
+        if (launcher)
+            return load(launcher).programPath();
+        const program = fileOf(`tenure-bin-${process.platform}-${process.arch}/bin/tenure`, load);
+        if (program)
+            return program;
+    }
+    return "tenure";
+}
+function fileOf(name, load) {
+    try {
+        return load.resolve(name);
+    }
+    catch (error) {
+        if (error.code !== "MODULE_NOT_FOUND")
+            throw error;
+        return undefined;
+    }
+}
 /** The server also needs the next two ports. Only its start shows whether it gets all three. */
 async function freePort() {
     const probe = (0, node_net_1.createServer)();
@@ -40,12 +67,23 @@ async function freePort() {
 }
 /** A signal ends this process without the event `exit`. A shell then sees its input end, and cleans up. */
 function endWithThisProcess(server, folder) {
-    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const words = ["-c", 'read -r line; kill -9 "-$1"; rm -rf "$2"', "sh", String(server.pid), folder];
     const shell = (0, node_child_process_1.spawn)("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     shell.on("error", () => { }); // without a shell, only `exit` cleans up
     shell.unref();
     shell.stdin.unref();
     server.once("exit", () => shell.kill("SIGKILL")); // another process may get the server's id
+}
+/** The program may be a launcher, such as the command of `tenure-bin`, which cannot pass on SIGKILL. */
+function killGroup(leader) {
+    if (leader.pid === undefined || !leader.kill("SIGKILL"))
+        return;
+    try {
+        process.kill(-leader.pid, "SIGKILL");
+    }
+    catch {
+        // The group has no other process.
+    }
 }
 const running = new Set();
 process.once("exit", () => running.forEach((server) => server.kill()));
@@ -60,14 +98,14 @@ class DevServer {
         this.url = `http://127.0.0.1:${port}`;
         const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TENURE_")));
         const words = ["serve", "--dev", "--port", String(port), "--data", (0, node_path_1.join)(this.#folder, "data")];
-        const child = (this.#child = (0, node_child_process_1.spawn)(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
+        const child = (this.#child = (0, node_child_process_1.spawn)(program, words, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
         if (child.pid !== undefined)
             endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text) => (log = (log + text).slice(-4000)));
         this.#ended = new Promise((resolve) => {
-            const advice = "install Tenure, and put it in the PATH or set TENURE";
+            const advice = "install Tenure, and put it in the PATH or set TENURE. Each release has it as npm packages, tenure-bin-*.tgz";
             child.on("error", (cause) => resolve(new Error(`cannot run ${program}: ${advice}`, { cause })));
             child.on("close", () => resolve(new Error(`${program} serve has ended: ${log.trim()}`)));
         });
@@ -94,14 +132,14 @@ class DevServer {
         await Promise.all(this.#clients.splice(0).map((client) => client.close()));
         for (const handle of this.#handles)
             handle.ref();
-        this.#child.kill("SIGKILL");
+        killGroup(this.#child);
         await this.#ended;
         this.kill();
     }
     /** Ends the server and removes its data, without waiting. */
     kill() {
         running.delete(this);
-        this.#child.kill("SIGKILL");
+        killGroup(this.#child);
         (0, node_fs_1.rmSync)(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }
     async [Symbol.asyncDispose]() {

@@ -1,15 +1,16 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { delimiter, join, resolve } from "node:path";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
 const START_MS = 30_000;
 const STARTS = 10;
 const PORT_MAX = 65_000;
-export async function startServer({ program = process.env["TENURE"] || "tenure", } = {}) {
+export async function startServer({ program = process.env["TENURE"] || installedProgram(), } = {}) {
     for (let starts = 1;; starts += 1) {
         const server = new DevServer(program, await freePort());
         try {
@@ -23,6 +24,31 @@ export async function startServer({ program = process.env["TENURE"] || "tenure",
         }
     }
 }
+function installedProgram() {
+    const folders = process.env["PATH"]?.split(delimiter) ?? [];
+    if (folders.some((folder) => existsSync(join(folder, "tenure"))))
+        return "tenure";
+    for (const base of [resolve("package.json"), ...(typeof __filename === "string" ? [resolve(__filename)] : [])]) {
+        const load = createRequire(base);
+        const launcher = fileOf("tenure-bin", load);
+        if (launcher)
+            return load(launcher).programPath();
+        const program = fileOf(`tenure-bin-${process.platform}-${process.arch}/bin/tenure`, load);
+        if (program)
+            return program;
+    }
+    return "tenure";
+}
+function fileOf(name, load) {
+    try {
+        return load.resolve(name);
+    }
+    catch (error) {
+        if (error.code !== "MODULE_NOT_FOUND")
+            throw error;
+        return undefined;
+    }
+}
 async function freePort() {
     const probe = createServer();
     await once(probe.listen(0, "127.0.0.1"), "listening");
@@ -31,12 +57,21 @@ async function freePort() {
     return port > PORT_MAX ? port - 1000 : port;
 }
 function endWithThisProcess(server, folder) {
-    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const words = ["-c", 'read -r line; kill -9 "-$1"; rm -rf "$2"', "sh", String(server.pid), folder];
     const shell = spawn("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     shell.on("error", () => { });
     shell.unref();
     shell.stdin.unref();
     server.once("exit", () => shell.kill("SIGKILL"));
+}
+function killGroup(leader) {
+    if (leader.pid === undefined || !leader.kill("SIGKILL"))
+        return;
+    try {
+        process.kill(-leader.pid, "SIGKILL");
+    }
+    catch {
+    }
 }
 const running = new Set();
 process.once("exit", () => running.forEach((server) => server.kill()));
@@ -50,14 +85,14 @@ class DevServer {
         this.url = `http://127.0.0.1:${port}`;
         const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TENURE_")));
         const words = ["serve", "--dev", "--port", String(port), "--data", join(this.#folder, "data")];
-        const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
+        const child = (this.#child = spawn(program, words, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
         if (child.pid !== undefined)
             endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text) => (log = (log + text).slice(-4000)));
         this.#ended = new Promise((resolve) => {
-            const advice = "install Tenure, and put it in the PATH or set TENURE";
+            const advice = "install Tenure, and put it in the PATH or set TENURE. Each release has it as npm packages, tenure-bin-*.tgz";
             child.on("error", (cause) => resolve(new Error(`cannot run ${program}: ${advice}`, { cause })));
             child.on("close", () => resolve(new Error(`${program} serve has ended: ${log.trim()}`)));
         });
@@ -83,13 +118,13 @@ class DevServer {
         await Promise.all(this.#clients.splice(0).map((client) => client.close()));
         for (const handle of this.#handles)
             handle.ref();
-        this.#child.kill("SIGKILL");
+        killGroup(this.#child);
         await this.#ended;
         this.kill();
     }
     kill() {
         running.delete(this);
-        this.#child.kill("SIGKILL");
+        killGroup(this.#child);
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }
     async [Symbol.asyncDispose]() {

@@ -8,6 +8,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Iterator
+from importlib import metadata
 from pathlib import Path
 
 from ._errors import Unavailable
@@ -23,13 +24,10 @@ _START_SECONDS = 60.0
 def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
     """Runs `tenure serve --dev` on a free port, with data of its own. Yields its URL.
 
-    The program is `program`, the variable `TENURE`, or `tenure` in the PATH. Meanwhile each
-    new client uses this server, and no other settings.
+    The program is `program`, the variable `TENURE`, `tenure` in the PATH, or that of the wheel
+    `tenure-bin`. Meanwhile each new client uses this server, and no other settings.
     """
-    wanted = os.fspath(program or os.environ.get("TENURE") or "tenure")
-    found = shutil.which(wanted)
-    if not found:
-        raise FileNotFoundError(f"no program {wanted!r}: install Tenure, or set TENURE to its path")
+    found = _find(os.fspath(program or os.environ.get("TENURE") or "tenure"))
     with _without_settings():
         for _ in range(_STARTS_MAX):  # another program may take the port first
             with tempfile.TemporaryDirectory(prefix="tenure-") as folder:
@@ -41,6 +39,20 @@ def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
                         return
                 output = log.read_text(errors="replace")
     raise RuntimeError(f"{found} did not start:\n{output}")
+
+
+def _find(program: str) -> str:
+    if found := shutil.which(program):
+        return found
+    if program == "tenure":  # an environment that is not activated is not in the PATH
+        for wheel in metadata.distributions(name="tenure-bin"):
+            for file in wheel.files or ():
+                if file.name == program and (found := shutil.which(str(file.locate()))):
+                    return found
+    raise FileNotFoundError(
+        f"no program {program!r}: install Tenure, or set TENURE to its path. "
+        "Each release has it as a wheel, tenure_bin-*.whl"
+    )
 
 
 @contextlib.contextmanager
