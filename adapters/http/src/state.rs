@@ -9,3 +9,4 @@ pub(crate) mod open_waits;
 pub(crate) mod server_status_cache;
 pub(crate) mod sign_in;
 pub(crate) mod token_derived_keys;
+pub(crate) mod wait_pace;

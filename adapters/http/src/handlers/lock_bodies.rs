@@ -105,12 +105,14 @@ documents! {
     }
 
     /// A claim that waits.
-    struct TicketBody of(ticket: TicketId, position: Option<u64>, kept: bool) {
+    struct TicketBody of(ticket: TicketId, position: Option<u64>, kept: bool, ask_again_ms: Option<u64>) {
         ticket: String = ticket.to_string(),
         /// The position in the queue. The first one is 1.
         position?: Option<u64>,
         /// Whether the queue entry stays for a retry. If not, the claim is cancelled now.
         kept: bool,
+        /// A longer `ask_again` for the next request, which then ends early if the turn comes near.
+        ask_again_ms?: Option<u64>,
     }
 
     /// A renewed grant.
@@ -324,9 +326,10 @@ pub(crate) fn ticket_response(
     ticket: TicketId,
     position: Option<u64>,
     is_retryable: bool,
+    ask_again_ms: Option<u64>,
     slot: Slot,
 ) -> Response {
-    let body = TicketBody::of(ticket, position, is_retryable);
+    let body = TicketBody::of(ticket, position, is_retryable, ask_again_ms);
     json_response(StatusCode::ACCEPTED, JSON, Some(slot), &body)
 }
 

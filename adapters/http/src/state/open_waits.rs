@@ -9,6 +9,7 @@
 //! disconnected. The way of `async=true` would instead keep the lock for 5 s for each dead client.
 
 use crate::state::node_gateway::Call;
+use crate::state::wait_pace::WaitPace;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -70,6 +71,22 @@ pub(crate) struct WaitingCall {
     pub(crate) ticket: TicketId,
     pub(crate) position: Option<u64>,
     pub(crate) slot: Slot,
+    pub(crate) pace: WaitPace,
+    /// The `ask_again` that the client was last advised to send, in milliseconds.
+    pub(crate) suggested_ms: Option<u64>,
+}
+
+impl WaitingCall {
+    pub(crate) fn new(call: Call, ticket: TicketId, position: u64, slot: Slot) -> Self {
+        Self {
+            call,
+            ticket,
+            position: Some(position),
+            slot,
+            pace: WaitPace::new(position, clock::now()),
+            suggested_ms: None,
+        }
+    }
 }
 
 #[derive(Clone, Default)]

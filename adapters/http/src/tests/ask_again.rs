@@ -51,6 +51,30 @@ fn a_claim_keeps_its_turn_between_two_requests() {
 }
 
 #[test]
+fn a_distant_claim_may_ask_rarely_and_is_answered_when_its_turn_comes_near() {
+    test(async {
+        let world = World::real().await;
+        let first = world.post(&format!("{LOCK}?ttl=1h")).await;
+        for number in 0..150 {
+            let booking = format!("{LOCK}?mode=shared&ttl=1h&detached=true&owner=o{number}");
+            assert_eq!(world.post(&booking).await.status, 202);
+        }
+        let distant = world.post_with(SHORT_WAIT, BOB).await.json();
+        assert_eq!(distant["ask_again_ms"], 14_000, "{distant}");
+        world.release_grant(&first).await;
+        let long_wait = SHORT_WAIT.replace("10ms", "14s");
+        let near = select! { biased;
+            () = clock::sleep(Duration::from_secs(14)) => panic!("it waits for the whole interval"),
+            near = world.post_with(&long_wait, BOB) => near.json(),
+        };
+        assert!(
+            near["position"] == 1 && near["ask_again_ms"].is_null(),
+            "{near}"
+        );
+    });
+}
+
+#[test]
 fn a_grant_that_ends_between_two_requests_is_not_given() {
     test(async {
         let world = World::real().await;

@@ -193,11 +193,11 @@ fn successes() -> Vec<(&'static str, Response)> {
     let others = [
         (
             "accepted",
-            lock_bodies::ticket_response(TicketId::new(7), Some(3), true, SLOT),
+            lock_bodies::ticket_response(TicketId::new(7), Some(3), true, None, SLOT),
         ),
         (
             "accepted, offered",
-            lock_bodies::ticket_response(TicketId::new(7), None, false, SLOT),
+            lock_bodies::ticket_response(TicketId::new(7), None, false, None, SLOT),
         ),
         (
             "renewed",

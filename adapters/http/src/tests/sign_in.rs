@@ -142,6 +142,35 @@ fn a_job_gets_a_key_for_each_user_that_trusts_it_and_locks_under_its_own_name() 
 }
 
 #[test]
+fn a_waiting_booking_ends_with_its_own_trust_rule() {
+    test(async {
+        let world = World::real().await;
+        world.post("/v1/locks/a?ttl=1h").await;
+        let mut rules = Vec::new();
+        for user in ["qa", "ops"] {
+            add(&world, user, "lock a").await;
+            rules.push(trust(&world, user, "name_claim=sub").await);
+            let key = signed_key(&world, user, clock::time_of_day());
+            let booking = "/v1/locks/a?detached=true&ttl=1h&owner=ann";
+            assert_eq!(
+                world
+                    .request(Method::POST, booking, &[&key], "")
+                    .await
+                    .status,
+                202
+            );
+        }
+        let rule = format!("/v1/trust-rules/{}", rules[0]);
+        world.request(Method::DELETE, &rule, &[], "").await;
+        world.wait_for_queue("/v1/locks/a", 1).await;
+        assert_eq!(
+            world.get("/v1/locks/a").await.json()["waiters"][0]["user"],
+            "ops+ann"
+        );
+    });
+}
+
+#[test]
 fn all_invalid_tokens_get_one_refusal() {
     test(async {
         let world = World::real().await;

@@ -7,10 +7,11 @@ use crate::handlers::lock_bodies;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::state::node_gateway::Call;
 use crate::state::open_waits::{ClaimContent, WaitId, WaitingCall};
+use crate::state::wait_pace::WaitPace;
 use crate::transport::body::Response;
 use std::future::pending;
 use std::time::Duration;
-use tenure_core::base::ids::TicketId;
+use tenure_core::base::ids::{Slot, TicketId};
 use tenure_core::base::limits::REQUEST_TIMEOUT;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
@@ -101,19 +102,11 @@ impl Context {
         options: WaitOptions,
     ) -> HandlerResult {
         let waiting = match first {
-            (Answer::Queued { ticket, position }, _, slot) => WaitingCall {
-                call,
-                ticket,
-                position: Some(position),
-                slot,
-            },
+            (Answer::Queued { ticket, position }, _, slot) => {
+                WaitingCall::new(call, ticket, position, slot)
+            }
             (Answer::Offered { ticket }, _, slot) => {
-                let waiting = WaitingCall {
-                    call,
-                    ticket,
-                    position: None,
-                    slot,
-                };
+                let waiting = WaitingCall::new(call, ticket, 0, slot);
                 return Ok(self.announce_offer(waiting, options.client));
             }
             decided => return claim_result_response(self, decided, None, options),
@@ -134,8 +127,17 @@ impl Context {
         let _waits = self.count_as_waiting();
         let id = self.wait_id(options.client);
         let mut attempt = id.map(|id| self.state().open_waits.begin_attempt(id));
+        let suggested = waiting.suggested_ms.take().map(Duration::from_millis);
         let is_to_ask_again = async {
             match (options.ask_again, &mut attempt) {
+                (Some(interval), _) if suggested == Some(interval) => {
+                    Box::pin(self.wait_while_far_from_turn(
+                        waiting.ticket,
+                        &mut waiting.pace,
+                        interval,
+                    ))
+                    .await;
+                }
                 // If a newer attempt ended it, two clients with one key would ask in a busy loop.
                 (Some(interval), _) => clock::sleep(interval).await,
                 (None, Some(attempt)) => attempt.wait_until_replaced().await,
@@ -157,6 +159,7 @@ impl Context {
             }
         }
         let updated = self.update_position(&mut waiting).await;
+        waiting.suggested_ms = options.ask_again.and(waiting.pace.suggested_ms());
         let response = ticket_response(&waiting, options.client);
         if let Some(attempt) = attempt {
             attempt.park(waiting, options.content);
@@ -178,16 +181,44 @@ impl Context {
         response
     }
 
+    /// Waits for `interval`, or until the claim's turn comes near. Any other `ask_again` than the suggested
+    /// one is kept exactly.
+    async fn wait_while_far_from_turn(
+        &self,
+        ticket: TicketId,
+        pace: &mut WaitPace,
+        interval: Duration,
+    ) {
+        let end = clock::now().plus(interval);
+        while let Some(check_at) = pace.next_check(end) {
+            clock::sleep_until(check_at).await;
+            let Ok((Some(position), _)) = self.query_position(ticket).await else {
+                return;
+            };
+            let checked = pace.at_position(position, clock::now());
+            if checked.is_too_late(end) {
+                return; // the answer's suggestion counts from the earlier position, which shows the speed
+            }
+            *pace = checked;
+        }
+        clock::sleep_until(end).await;
+    }
+
     /// Asks the node for the position. So a client also learns if the node hangs, or serves no clients.
     async fn update_position(&self, waiting: &mut WaitingCall) -> Result<(), Problem> {
-        let ticket = waiting.ticket;
+        let (position, slot) = self.query_position(waiting.ticket).await?;
+        waiting.pace = waiting
+            .pace
+            .at_position(position.unwrap_or(0), clock::now());
+        waiting.position = position.or(waiting.position);
+        waiting.slot = slot;
+        Ok(())
+    }
+
+    async fn query_position(&self, ticket: TicketId) -> Result<(Option<u64>, Slot), Problem> {
         let query = ClientRequest::Stale(Query::BarePosition { ticket });
         match self.for_internal_query().query_node(query).await? {
-            Reply::Position { place, slot, .. } => {
-                waiting.position = place.map(|it| it.position).or(waiting.position);
-                waiting.slot = slot;
-                Ok(())
-            }
+            Reply::Position { place, slot, .. } => Ok((place.map(|it| it.position), slot)),
             reply => Err(reply_to_problem(reply)),
         }
     }
@@ -214,7 +245,13 @@ impl Context {
 
 fn ticket_response(waiting: &WaitingCall, client: RetryIdentity) -> Response {
     let is_retryable = client != RetryIdentity::None;
-    lock_bodies::ticket_response(waiting.ticket, waiting.position, is_retryable, waiting.slot)
+    lock_bodies::ticket_response(
+        waiting.ticket,
+        waiting.position,
+        is_retryable,
+        waiting.suggested_ms,
+        waiting.slot,
+    )
 }
 
 /// The answer that ends the wait for `ticket`. Only a claim with `ask_again` is told of its offer.
@@ -254,6 +291,7 @@ pub(crate) fn claim_result_response(
             ticket,
             Some(position),
             true,
+            None,
             slot,
         )),
         (Answer::Refused(refusal), _) => Err(Problem::from_refusal(refusal, position, slot)),
