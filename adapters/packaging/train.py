@@ -44,9 +44,10 @@ class Client:
     def close(self) -> None:
         self._connection.close()
 
-    def request(self, line: str, token: str = "", body: object = None) -> Any:
+    def request(self, line: str, token: str = "", body: object = None, key: str = "") -> Any:
         method, path = line.split()
-        headers = {"Content-Type": "application/json", "Idempotency-Key": os.urandom(16).hex()}
+        key = key or os.urandom(16).hex()
+        headers = {"Content-Type": "application/json", "Idempotency-Key": key}
         if token:
             headers["Lock-Token"] = token
         self._connection.request(method, path, json.dumps(body) if body else None, headers)
@@ -69,6 +70,14 @@ class Client:
         self.request("POST /v1/locks/schema?mode=shared&ttl=500ms")
         self.request(f"POST /v1/locks?limits=tenant%3D{name}&ttl=500ms")
         self.request("POST /v1/sessions?ttl=1s")
+
+    def wait_in_short_requests(self, claim: str) -> None:
+        key = os.urandom(16).hex()
+        answer: dict[str, str] = {}
+        while "token" not in answer:
+            answer = self.request(f"POST /v1/{claim}&wait=1min&ask_again=10ms", key=key)
+        time.sleep(0.01)  # so that others must ask again
+        self.request(f"DELETE /v1/locks/{answer['lock']}", answer["token"])
 
     def use_queue(self, name: str) -> None:
         self.request("POST /v1/queues/mail/items", body={"data": name * 20})
@@ -124,7 +133,7 @@ def run_client(program: str, *arguments: str, api_key: str = "") -> str:
 
 
 def run_bench_loads(program: str, seconds: float, api_key: str = "") -> None:
-    for load in BENCH_LOADS:
+    for load in (*BENCH_LOADS, "--tunnel --clients 16") if api_key else BENCH_LOADS:
         offset = 1 if "--native" in load else 0
         endpoints = ",".join(f"127.0.0.1:{port + offset}" for port in HTTP_PORTS)
         command = f"bench {load} --warm-up 0 --seconds {seconds} --endpoints {endpoints}"
@@ -134,6 +143,8 @@ def run_bench_loads(program: str, seconds: float, api_key: str = "") -> None:
 def run_mixed_load(seconds: float) -> None:
     with closing(Client(HTTP_PORTS[0])) as operator:
         operator.request("PUT /v1/limits/tenants?group=tenant&max=2")
+        for device in range(2):
+            operator.request(f"POST /v1/locks/phone/{device}:label?set=kind%3Dphone")
     deadline = time.monotonic() + seconds
 
     def run(number: int) -> None:
@@ -143,6 +154,9 @@ def run_mixed_load(seconds: float) -> None:
                 client.use_locks(name)
                 client.leave_to_expire(name)
                 client.use_queue(name)
+                if turn % 5 == 0:
+                    client.wait_in_short_requests("locks?any=random&labels=kind%3Dphone")
+                    client.wait_in_short_requests("locks/deploy?ttl=1min")
                 if turn % 25 == 0:
                     client.read_lists()
                 if time.monotonic() >= deadline:

@@ -18,6 +18,10 @@ fn etcd_and_redis_get_their_turns() {
         ("--native --etcd etcd --contend", "etcd"),
         ("--etcd etcd", "etcd"),
         ("--redis redis-server --pipeline 2", "redis"),
+        (
+            "--redis redis-server --redlock redis-server",
+            "redis redlock",
+        ),
     ] {
         let mut bench = Command::new(tenure());
         bench.args(small.split(' ')).args(options.split(' '));

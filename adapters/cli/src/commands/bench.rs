@@ -15,6 +15,7 @@ mod native_client;
 mod paired_runs;
 mod pipeline;
 mod redis;
+mod redlock;
 mod report;
 mod resource_usage;
 mod tls_overhead;
@@ -30,6 +31,7 @@ use local_cluster::LocalCluster;
 use native_client::NativeClient;
 use pipeline::{Pipeline as _, run_pipeline};
 use redis::RedisClient;
+use redlock::RedlockClient;
 use report::{RunReport, Samples};
 use resource_usage::ResourceUsage;
 use rustix::process::Signal;
@@ -124,9 +126,10 @@ impl RunState {
 /// The arguments of `bench`.
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("compared")
-    .args(["against", "against_http", "etcd", "redis"])
+    .args(["against", "against_http", "etcd", "redis", "redlock"])
     .multiple(true)
     .conflicts_with_all(["endpoints", "tls", "failover", "catch_up", "waiters", "listeners"]))]
+#[command(group = ArgGroup::new("may_have_tls").args(["tls", "endpoints"]))]
 pub(crate) struct BenchArgs {
     /// Number of servers to start on loopback, each in its own process.
     #[arg(long, value_name = "N", default_value_t = 3,
@@ -163,10 +166,10 @@ pub(crate) struct BenchArgs {
     /// Compare servers with and without TLS, and measure the handshake.
     #[arg(long, conflicts_with_all = ["endpoints", "failover", "catch_up", "waiters", "listeners"])]
     pub(crate) tls: bool,
-    /// With --tls: compare direct connections with the tunnel instead.
+    /// With --tls: compare direct connections with the tunnel instead. With --endpoints: use the tunnel at those HTTP ports.
     #[arg(
         long,
-        requires = "tls",
+        requires = "may_have_tls",
         conflicts_with = "http",
         hide_short_help = true
     )]
@@ -202,6 +205,9 @@ pub(crate) struct BenchArgs {
     /// Compare with one server of Redis that syncs each write: the path of the redis-server program.
     #[arg(long, value_name = "PROGRAM", conflicts_with = "contend")]
     pub(crate) redis: Option<PathBuf>,
+    /// Compare with Redlock on three such servers.
+    #[arg(long, value_name = "PROGRAM", conflicts_with_all = ["contend", "pipeline"], hide_short_help = true)]
+    pub(crate) redlock: Option<PathBuf>,
     /// Number of turns that each side of a comparison gets.
     #[arg(long, value_name = "N", default_value_t = 5,
           value_parser = clap::value_parser!(u16).range(1..=1000))]
@@ -257,7 +263,7 @@ async fn run_chosen_bench(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exi
         Box::new(waiter_listener_load::measure(bench).await?)
     } else if compare::is_requested(bench) {
         Box::new(compare::measure(bench).await?)
-    } else if bench.tunnel {
+    } else if bench.tunnel && bench.tls {
         Box::new(tls_overhead::measure_tunnel(bench).await?)
     } else if bench.tls {
         Box::new(tls_overhead::measure(bench).await?)
@@ -405,10 +411,14 @@ enum ClientProtocol {
     EtcdGateway,
     EtcdGrpc,
     Redis,
+    Redlock,
 }
 
 impl ClientProtocol {
     const fn from_args(bench: &BenchArgs) -> Self {
+        if bench.tunnel {
+            return Self::Tunnel;
+        }
         // `--etcd` implies HTTP, unless `--native` is given.
         let is_implied = bench.etcd.is_some() && !bench.native && !bench.against_http;
         if bench.http || is_implied {
@@ -426,6 +436,7 @@ enum BenchClient {
     EtcdGateway(etcd::GatewayClient),
     EtcdGrpc(etcd::GrpcClient),
     Redis(RedisClient),
+    Redlock(Box<RedlockClient>),
 }
 
 impl BenchClient {
@@ -454,6 +465,9 @@ impl BenchClient {
             }
             ClientProtocol::EtcdGrpc => Self::EtcdGrpc(etcd::GrpcClient::connect(at, key).await?),
             ClientProtocol::Redis => Self::Redis(RedisClient::connect(at, keys, number).await?),
+            ClientProtocol::Redlock => {
+                Self::Redlock(Box::new(RedlockClient::connect(target, key, number).await?))
+            }
         })
     }
 
@@ -465,6 +479,7 @@ impl BenchClient {
             Self::EtcdGateway(client) => client.lock_and_release().await,
             Self::EtcdGrpc(client) => client.lock_and_release().await,
             Self::Redis(client) => client.lock_and_release().await,
+            Self::Redlock(client) => client.lock_and_release().await,
         }
     }
 }

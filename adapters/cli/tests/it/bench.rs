@@ -108,7 +108,7 @@ fn the_leader_and_a_follower_fail() {
 fn a_program_that_is_no_server_is_named() {
     let folder = tempfile::tempdir().expect("there is room");
     let data = folder.path().to_str().expect("it is text");
-    for option in ["--against", "--etcd", "--redis"] {
+    for option in ["--against", "--etcd", "--redis", "--redlock"] {
         for program in ["/no/such/program", "/bin/false"] {
             let ended = output(&["bench", "--servers=1", "--data", data, option, program]);
             assert_fails(&ended, 78, &[&format!("{option} {program}: ")]);

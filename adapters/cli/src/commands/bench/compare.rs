@@ -1,14 +1,18 @@
-//! `tenure bench --against`, `--against-http`, `--etcd` and `--redis`, alone or together: runs the
+//! `tenure bench --against`, `--against-http`, `--etcd`, `--redis` and `--redlock`, alone or together: runs the
 //! same cycles in turn with this program and with the others.
 
 use super::local_cluster::LocalCluster;
 use super::paired_runs::{Comparison, measure_in_turns};
-use super::{BenchArgs, BenchServers, ClientProtocol, etcd, redis};
+use super::{BenchArgs, BenchServers, ClientProtocol, etcd, redis, redlock};
 use crate::output::exit::Exit;
 use std::rc::Rc;
 
 pub(super) const fn is_requested(bench: &BenchArgs) -> bool {
-    bench.against.is_some() || bench.against_http || bench.etcd.is_some() || bench.redis.is_some()
+    bench.against.is_some()
+        || bench.against_http
+        || bench.etcd.is_some()
+        || bench.redis.is_some()
+        || bench.redlock.is_some()
 }
 
 pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
@@ -24,8 +28,12 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
         sides.push(("etcd", speaks, Rc::new(servers)));
     }
     if let Some(program) = &bench.redis {
-        let server = redis::start_server(bench, program).await?;
+        let server = redis::start_servers(bench, "redis", program, 1).await?;
         sides.push(("redis", ClientProtocol::Redis, Rc::new(server)));
+    }
+    if let Some(program) = &bench.redlock {
+        let servers = redis::start_servers(bench, "redlock", program, redlock::SERVERS).await?;
+        sides.push(("redlock", ClientProtocol::Redlock, Rc::new(servers)));
     }
     if let Some(program) = &bench.against {
         let servers = LocalCluster::start_other_build(bench, program).await?;

@@ -1,4 +1,4 @@
-//! One server of Redis that syncs each write before it answers, and a client of its usual lock:
+//! Servers of Redis that sync each write before they answer, and a client of its usual lock:
 //! `SET NX PX` with a token, and a script that deletes the key if it has that token.
 
 use super::foreign_cluster::ForeignCluster;
@@ -18,27 +18,27 @@ const RELEASE_SCRIPT: &str =
     "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 const TTL_MS: &str = "60000";
 
-pub(super) async fn start_server(
+/// Starts servers that know nothing of each other. `option` names the program.
+pub(super) async fn start_servers(
     bench: &BenchArgs,
+    option: &str,
     program: &Path,
+    count: u16,
 ) -> Result<ForeignCluster, Exit> {
-    let mut cluster = ForeignCluster::prepare(bench, "redis", program, 1)?;
-    let address = cluster.client_address(0);
-    let mut command = Command::new(program);
-    command
-        .args(["--bind", &address.ip().to_string()])
-        .args(["--port", &address.port().to_string()])
-        .args([
-            "--appendonly",
-            "yes",
-            "--appendfsync",
-            "always",
-            "--save",
-            "",
-        ])
-        .arg("--dir")
-        .arg(cluster.folder());
-    cluster.spawn(&mut command)?;
+    let mut cluster = ForeignCluster::prepare(bench, option, program, count)?;
+    for server in 0..count {
+        let address = cluster.client_address(server);
+        let folder = cluster.folder().join(server.to_string());
+        std::fs::create_dir(&folder)?;
+        let mut command = Command::new(program);
+        command
+            .args(["--bind", &address.ip().to_string()])
+            .args(["--port", &address.port().to_string()])
+            .args(["--appendonly", "yes", "--appendfsync", "always"])
+            .args(["--save", "", "--dir"])
+            .arg(folder);
+        cluster.spawn(&mut command)?;
+    }
     cluster.wait_until_serving(ClientProtocol::Redis).await?;
     Ok(cluster)
 }
@@ -46,12 +46,17 @@ pub(super) async fn start_server(
 pub(super) struct RedisClient {
     conn: RedisConnection,
     locks: Vec<RedisLock>,
-    /// The clients with open commands. Redis answers in the order of the commands.
-    waiting: VecDeque<usize>,
+    /// Redis answers in the order of the commands.
+    waiting: VecDeque<OpenCommand>,
     /// The name by which the server knows the script.
     script: String,
     number: usize,
     cycles: u64,
+}
+
+struct OpenCommand {
+    client: usize,
+    answer: &'static str,
 }
 
 struct RedisLock {
@@ -88,6 +93,14 @@ impl RedisClient {
             cycles: 0,
         })
     }
+
+    pub(super) async fn flush(&mut self) -> io::Result<()> {
+        self.conn.stream.write_all(&mut self.conn.output).await
+    }
+
+    pub(super) fn has_open_commands(&self) -> bool {
+        !self.waiting.is_empty()
+    }
 }
 
 impl Pipeline for RedisClient {
@@ -102,15 +115,14 @@ impl Pipeline for RedisClient {
             self.conn
                 .queue_command(&["SET", key, token, "NX", "PX", TTL_MS]);
         }
-        self.waiting.push_back(client);
+        let answer = if token.is_some() { "+OK" } else { ":1" };
+        self.waiting.push_back(OpenCommand { client, answer });
     }
 
     async fn read_answer(&mut self) -> io::Result<usize> {
-        let client = self.waiting.pop_front().expect("a command is open");
-        let is_acquire = self.locks[client].token.is_some();
-        self.conn
-            .expect_line(if is_acquire { "+OK" } else { ":1" })
-            .await?;
+        let &OpenCommand { client, answer } = self.waiting.front().expect("a command is open");
+        self.conn.expect_line(answer).await?;
+        self.waiting.pop_front(); // last, since the future may be dropped
         Ok(client)
     }
 }
