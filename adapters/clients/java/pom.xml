@@ -30,6 +30,13 @@
       <artifactId>gson</artifactId>
       <version>2.10</version>
     </dependency>
+    <!-- For the package tenure.testing. Projects that use the client do not inherit it. -->
+    <dependency>
+      <groupId>org.junit.jupiter</groupId>
+      <artifactId>junit-jupiter-api</artifactId>
+      <version>5.9.2</version>
+      <scope>provided</scope>
+    </dependency>
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>

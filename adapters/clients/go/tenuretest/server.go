@@ -22,6 +22,7 @@ import (
 	"time"
 
 	tenure "tenure.invalid/tenure.git/adapters/clients/go"
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 const (
@@ -38,6 +39,12 @@ type Server struct {
 	process *os.Process
 	exited  chan struct{}
 }
+
+// Isolate keeps this process away from the cluster of your login or variables.
+// The requests of any client without Config.URLs then fail with the code
+// "forbidden", unless a variable gave it the URL of a running [Server].
+// Without Isolate, such a client logs a warning once a server was started.
+func Isolate() { transport.IsIsolated.Store(true) }
 
 // NewClient starts a server, and returns a client of it. Both end with the test.
 func NewClient(t testing.TB) *tenure.Client {
@@ -82,6 +89,7 @@ func (s *Server) Client(t testing.TB) *tenure.Client {
 
 // Close kills the server, and removes its data.
 func (s *Server) Close() {
+	transport.TestServers.CompareAndDelete(strings.TrimPrefix(s.URL, "http://"), s)
 	s.process.Kill()
 	<-s.exited
 	os.RemoveAll(s.dir)
@@ -112,6 +120,8 @@ func start(program string) (*Server, error) {
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		if strings.Contains(lines.Text(), address) {
 			go io.Copy(io.Discard, stdout)
+			transport.TestServers.Store(address, s)
+			transport.HasTests.Store(true)
 			return s, nil
 		}
 	}

@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
+import { tests } from "./isolation.js";
 import type { ClientOptions } from "./settings/settings.js";
 
 const START_MS = 30_000;
@@ -47,6 +48,14 @@ export async function startServer({
     }
 }
 
+/**
+ * Keeps this process away from the cluster of your login or variables. The requests of any client without the option
+ * `urls` or `endpoints` then fail with `forbidden`, unless a variable gave it the `url` of a running test server.
+ */
+export function isolate(): void {
+    tests.isIsolated = true;
+}
+
 function installedProgram(): string {
     const folders = process.env["PATH"]?.split(delimiter) ?? [];
     if (folders.some((folder) => existsSync(join(folder, "tenure")))) return "tenure";
@@ -81,22 +90,12 @@ async function freePort(): Promise<number> {
 
 /** A signal ends this process without the event `exit`. A shell then sees its input end, and cleans up. */
 function endWithThisProcess(server: ChildProcess, folder: string): void {
-    const words = ["-c", 'read -r line; kill -9 "-$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
     const shell = spawn("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     shell.on("error", () => {}); // without a shell, only `exit` cleans up
     shell.unref();
     (shell.stdin as Socket).unref();
     server.once("exit", () => shell.kill("SIGKILL")); // another process may get the server's id
-}
-
-/** The program may be a launcher, such as the command of `tenure-bin`, which cannot pass on SIGKILL. */
-function killGroup(leader: ChildProcess): void {
-    if (leader.pid === undefined || !leader.kill("SIGKILL")) return;
-    try {
-        process.kill(-leader.pid, "SIGKILL");
-    } catch {
-        // The group has no other process.
-    }
 }
 
 const running = new Set<DevServer>();
@@ -114,8 +113,9 @@ class DevServer implements TestServer {
         this.url = `http://127.0.0.1:${port}`;
         const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TENURE_")));
         const words = ["serve", "--dev", "--port", String(port), "--data", join(this.#folder, "data")];
-        const child = (this.#child = spawn(program, words, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] }));
+        const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
+        tests.urls.add(this.url);
         if (child.pid !== undefined) endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text: string) => (log = (log + text).slice(-4000)));
@@ -149,15 +149,15 @@ class DevServer implements TestServer {
     async stop(): Promise<void> {
         await Promise.all(this.#clients.splice(0).map((client) => client.close()));
         for (const handle of this.#handles) handle.ref();
-        killGroup(this.#child);
+        this.#child.kill("SIGKILL");
         await this.#ended;
         this.kill();
     }
 
     /** Ends the server and removes its data, without waiting. */
     kill(): void {
-        running.delete(this);
-        killGroup(this.#child);
+        if (running.delete(this)) tests.urls.delete(this.url);
+        this.#child.kill("SIGKILL");
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }
 

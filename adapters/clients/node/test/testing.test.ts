@@ -4,8 +4,8 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { Client, Unavailable } from "tenure";
 import { startServer } from "tenure/testing";
+import { runProgram } from "./mock.js";
 
 /** Enters an empty project without any program. Returns a function that adds an executable file. */
 function enterProject(t: TestContext): (name: string, text: string) => string {
@@ -41,11 +41,24 @@ test("the variable goes before the PATH, and that before the packages", async (t
     await assert.rejects(startServer(), /cannot run \/none-such/);
 });
 
-test("a server ends with its launcher", { timeout: 60_000 }, async (t) => {
-    const launcher = `#!/bin/sh\n"${process.env["TENURE"]}" "$@"\nexit`;
-    enterProject(t)("bin/tenure", launcher);
+test("a client of the configured cluster warns beside a test server, and fails after `isolate`", async () => {
+    await using cluster = await startServer(); // to the other process, it is the real cluster
+    const program = `
+    const { isolate, startServer } = await import("tenure/testing");
+    const logger = { warn: console.log };
+    process.env.TENURE_URLS = "${cluster.url}";
+    const global = new tenure.Client({ logger });
+    await global.locked("a");
     const server = await startServer();
-    await using client = new Client({ urls: server.url, patience: 100 });
+    process.env.TENURE_URLS = server.url;
+    const intended = [new tenure.Client({ logger }), new tenure.Client({ logger, urls: "${cluster.url}" })];
+    for (const client of intended) await client.locked("a");
+    console.log("silent");
+    for (const name of ["a", "b"]) await global.locked(name);
+    isolate();
+    for (const client of intended) await client.locked("a");
     await server.stop();
-    await assert.rejects(client.locked("a"), Unavailable);
+    await global.lock("a", { renew: false }).catch(({ code }) => console.log(code));`;
+    assert.match(await runProgram(program), /^silent\n.*not for a test server.*\nforbidden\n$/);
+    assert.equal(await cluster.client().locked("a"), null);
 });

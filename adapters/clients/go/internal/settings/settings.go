@@ -31,6 +31,8 @@ type Settings struct {
 	Discovery bool
 	Warnings  []string
 
+	HasURLsArgument bool // the program has given the addresses, and not a variable or file
+
 	Proxy             *Proxy // or nil
 	IgnoresHTTPSProxy bool   // that variable is set, and no source has the setting
 
@@ -67,7 +69,7 @@ func merge(arguments Arguments) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Settings{APIKey: func() Key { return "" }}
+	s := &Settings{APIKey: func() Key { return "" }, HasURLsArgument: sources[0].urls != nil}
 	var keySource, proxySource *source
 	var discovery *bool
 	for _, from := range sources {

@@ -47,6 +47,8 @@ type Transport struct {
 	hasNoCluster bool // none is configured
 	zone         zone
 
+	hasURLsArgument bool
+
 	proxy             *settings.Proxy // or nil
 	ignoresHTTPSProxy bool
 
@@ -122,7 +124,7 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 	t.withdrawals.turn, t.withdrawals.open = make(chan struct{}, 1), make(chan struct{}, withdrawalsAtOnce)
 	t.turns, t.renewalTurns = newTurns(maxTurns), newTurns(maxTurns)
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
-	t.discovery, t.hasNoCluster = s.Discovery, s.IsDefault
+	t.discovery, t.hasNoCluster, t.hasURLsArgument = s.Discovery, s.IsDefault, s.HasURLsArgument
 	t.proxy, t.ignoresHTTPSProxy = s.Proxy, s.IgnoresHTTPSProxy
 	t.memberList.Store(&memberList{Version: "0"})
 	t.zone.name, t.zone.doubtfulFile = s.Zone, s.DoubtfulZoneFile
@@ -175,6 +177,9 @@ func (t *Transport) Send(ctx context.Context, r *Request, result any) (*Answer, 
 			return nil, ErrClosed
 		}
 		defer context.AfterFunc(t.life, func() { cancel(ErrClosed) })()
+	}
+	if err := t.checkIsolation(ctx); err != nil {
+		return nil, err
 	}
 	a, err := newCall(ctx, t, r).do(ctx)
 	if err != nil || result == nil {

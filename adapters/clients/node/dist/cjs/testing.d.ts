@@ -16,3 +16,8 @@ export interface TestServer extends AsyncDisposable {
 }
 /** Starts `tenure serve --dev` on a free port, with empty data, and waits until it is ready. */
 export declare function startServer({ program, }?: TestServerOptions): Promise<TestServer>;
+/**
+ * Keeps this process away from the cluster of your login or variables. The requests of any client without the option
+ * `urls` or `endpoints` then fail with `forbidden`, unless a variable gave it the `url` of a running test server.
+ */
+export declare function isolate(): void;

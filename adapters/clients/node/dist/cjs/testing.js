@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.startServer = startServer;
+exports.isolate = isolate;
 /// <reference lib="esnext.disposable" preserve="true" />
 const node_child_process_1 = require("node:child_process");
 const node_events_1 = require("node:events");
@@ -11,6 +12,7 @@ const node_os_1 = require("node:os");
 const node_path_1 = require("node:path");
 const abort_js_1 = require("./abort.js");
 const client_js_1 = require("./client.js");
+const isolation_js_1 = require("./isolation.js");
 const START_MS = 30_000;
 /** How often the server is started if its ports are in use. */
 const STARTS = 10;
@@ -30,6 +32,13 @@ async function startServer({ program = process.env["TENURE"] || installedProgram
                 throw error;
         }
     }
+}
+/**
+ * Keeps this process away from the cluster of your login or variables. The requests of any client without the option
+ * `urls` or `endpoints` then fail with `forbidden`, unless a variable gave it the `url` of a running test server.
+ */
+function isolate() {
+    isolation_js_1.tests.isIsolated = true;
 }
 function installedProgram() {
     const folders = process.env["PATH"]?.split(node_path_1.delimiter) ?? [];
@@ -67,23 +76,12 @@ async function freePort() {
 }
 /** A signal ends this process without the event `exit`. A shell then sees its input end, and cleans up. */
 function endWithThisProcess(server, folder) {
-    const words = ["-c", 'read -r line; kill -9 "-$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
     const shell = (0, node_child_process_1.spawn)("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     shell.on("error", () => { }); // without a shell, only `exit` cleans up
     shell.unref();
     shell.stdin.unref();
     server.once("exit", () => shell.kill("SIGKILL")); // another process may get the server's id
-}
-/** The program may be a launcher, such as the command of `tenure-bin`, which cannot pass on SIGKILL. */
-function killGroup(leader) {
-    if (leader.pid === undefined || !leader.kill("SIGKILL"))
-        return;
-    try {
-        process.kill(-leader.pid, "SIGKILL");
-    }
-    catch {
-        // The group has no other process.
-    }
 }
 const running = new Set();
 process.once("exit", () => running.forEach((server) => server.kill()));
@@ -98,8 +96,9 @@ class DevServer {
         this.url = `http://127.0.0.1:${port}`;
         const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TENURE_")));
         const words = ["serve", "--dev", "--port", String(port), "--data", (0, node_path_1.join)(this.#folder, "data")];
-        const child = (this.#child = (0, node_child_process_1.spawn)(program, words, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] }));
+        const child = (this.#child = (0, node_child_process_1.spawn)(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
+        isolation_js_1.tests.urls.add(this.url);
         if (child.pid !== undefined)
             endWithThisProcess(child, this.#folder);
         let log = "";
@@ -132,14 +131,15 @@ class DevServer {
         await Promise.all(this.#clients.splice(0).map((client) => client.close()));
         for (const handle of this.#handles)
             handle.ref();
-        killGroup(this.#child);
+        this.#child.kill("SIGKILL");
         await this.#ended;
         this.kill();
     }
     /** Ends the server and removes its data, without waiting. */
     kill() {
-        running.delete(this);
-        killGroup(this.#child);
+        if (running.delete(this))
+            isolation_js_1.tests.urls.delete(this.url);
+        this.#child.kill("SIGKILL");
         (0, node_fs_1.rmSync)(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }
     async [Symbol.asyncDispose]() {

@@ -7,6 +7,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join, resolve } from "node:path";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
+import { tests } from "./isolation.js";
 const START_MS = 30_000;
 const STARTS = 10;
 const PORT_MAX = 65_000;
@@ -23,6 +24,9 @@ export async function startServer({ program = process.env["TENURE"] || installed
                 throw error;
         }
     }
+}
+export function isolate() {
+    tests.isIsolated = true;
 }
 function installedProgram() {
     const folders = process.env["PATH"]?.split(delimiter) ?? [];
@@ -57,21 +61,12 @@ async function freePort() {
     return port > PORT_MAX ? port - 1000 : port;
 }
 function endWithThisProcess(server, folder) {
-    const words = ["-c", 'read -r line; kill -9 "-$1"; rm -rf "$2"', "sh", String(server.pid), folder];
+    const words = ["-c", 'read -r line; kill -9 "$1"; rm -rf "$2"', "sh", String(server.pid), folder];
     const shell = spawn("/bin/sh", words, { detached: true, stdio: ["pipe", "ignore", "ignore"] });
     shell.on("error", () => { });
     shell.unref();
     shell.stdin.unref();
     server.once("exit", () => shell.kill("SIGKILL"));
-}
-function killGroup(leader) {
-    if (leader.pid === undefined || !leader.kill("SIGKILL"))
-        return;
-    try {
-        process.kill(-leader.pid, "SIGKILL");
-    }
-    catch {
-    }
 }
 const running = new Set();
 process.once("exit", () => running.forEach((server) => server.kill()));
@@ -85,8 +80,9 @@ class DevServer {
         this.url = `http://127.0.0.1:${port}`;
         const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("TENURE_")));
         const words = ["serve", "--dev", "--port", String(port), "--data", join(this.#folder, "data")];
-        const child = (this.#child = spawn(program, words, { env, detached: true, stdio: ["ignore", "pipe", "pipe"] }));
+        const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
+        tests.urls.add(this.url);
         if (child.pid !== undefined)
             endWithThisProcess(child, this.#folder);
         let log = "";
@@ -118,13 +114,14 @@ class DevServer {
         await Promise.all(this.#clients.splice(0).map((client) => client.close()));
         for (const handle of this.#handles)
             handle.ref();
-        killGroup(this.#child);
+        this.#child.kill("SIGKILL");
         await this.#ended;
         this.kill();
     }
     kill() {
-        running.delete(this);
-        killGroup(this.#child);
+        if (running.delete(this))
+            tests.urls.delete(this.url);
+        this.#child.kill("SIGKILL");
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }
     async [Symbol.asyncDispose]() {

@@ -2,6 +2,7 @@
 import { type WaitOptions, throwIfAborted, within } from "../abort.js";
 import { Cleanups } from "../cleanups.js";
 import { TenureError, Unavailable, refusal } from "../errors.js";
+import { checkIsolation } from "../isolation.js";
 import type { Log } from "../log.js";
 import type { Settings } from "../settings/settings.js";
 import { DAY_MS, now, span } from "../time.js";
@@ -104,6 +105,7 @@ export class Transport {
     }
 
     async send<Body>(request: Request): Promise<Answer<Body>> {
+        checkIsolation(this.#settings);
         this.#directory.resolveNames();
         this.#warnOfOtherZone(request);
         const { patience = this.patience, signal, isCleanup, background } = request;

@@ -38,6 +38,8 @@ export interface Settings {
     urls: Address[];
     /** Whether any source has addresses. */
     isConfigured: boolean;
+    /** Whether the program has given them, and not a variable or file. */
+    hasAddressOption: boolean;
     apiKey: Replaceable;
     ca: Replaceable;
     zone: string | undefined;
@@ -84,6 +86,7 @@ export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null
     return {
         urls: addresses,
         isConfigured: sources.some(hasAddresses),
+        hasAddressOption: hasAddresses(sourceOf(options)),
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Generic, Literal, TypeVar
 
 from . import _nesting
+from ._cluster.redirection import redirected
 from ._errors import Deadlock, NotAcquired, TenureError
 from ._frames import Place
 from ._grants import ClaimSpec, adopt, obtain
@@ -45,6 +46,8 @@ class BaseClaim(Generic[Granted]):
         self, runtime: Runtime, wait: float, timeout: float, block: Place | None
     ) -> Steps[Granted]:
         spec, ends = self._spec, now() + timeout + _VERDICT_WAIT
+        if (servers := redirected(spec.servers)) is not spec.servers:
+            spec = replace(spec, servers=servers)
         if outer := _nesting.enclosing(spec, wait, runtime.caller(), block):
             lock = self._kind(outer._lease, outer._first or outer)
         elif spec.token is not None:
@@ -52,7 +55,7 @@ class BaseClaim(Generic[Granted]):
             lock = self._start(lease)
             lock.check()
         else:
-            lock = yield from self._claim(runtime, wait, ends)
+            lock = yield from self._claim(spec, runtime, wait, ends)
         # Another thread may release the result of `acquire`, so a wait for it is no mistake.
         if block or spec.reentrant:
             _nesting.record(spec, lock, runtime, block)
@@ -63,8 +66,8 @@ class BaseClaim(Generic[Granted]):
         lease.start(lock if self._spec.renew else None)
         return lock
 
-    def _claim(self, runtime: Runtime, wait: float, ends: float) -> Steps[Granted]:
-        spec, unwritten = self._spec, None
+    def _claim(self, spec: ClaimSpec, runtime: Runtime, wait: float, ends: float) -> Steps[Granted]:
+        unwritten = None
         try:
             lease = yield from obtain(spec, runtime, wait, ends)
         except TenureError as error:
@@ -148,9 +151,9 @@ class BaseClaim(Generic[Granted]):
     def _holder(self, runtime: Runtime) -> Steps[str | None]:
         if not self._spec.names:
             raise TypeError("only a claim for named locks has a holder")
-        timeout = self._spec.timeout + _VERDICT_WAIT
+        servers, timeout = redirected(self._spec.servers), self._spec.timeout + _VERDICT_WAIT
         for name in self._spec.names:
-            state = yield from inspect(self._spec.servers, runtime, name, timeout=timeout)
+            state = yield from inspect(servers, runtime, name, timeout=timeout)
             if state.holders:
                 return state.holder
         return None

@@ -7,6 +7,7 @@ from typing import Any, Generic, Literal, TypeVar
 
 from . import _names
 from ._bookings import Pick
+from ._cluster.redirection import redirected
 from ._cluster.routes import Route, lock_route
 from ._cluster.servers import Servers
 from ._grants import ClaimSpec
@@ -61,8 +62,12 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         if traceparent is not None and not callable(traceparent):
             raise TypeError("traceparent must be a function that returns the header's value")
         settings = Settings(urls, api_key, ca, zone, discovery, proxy)
-        self._servers = Servers(settings, lasts, traceparent)
-        self._servers.holder = holder
+        self._own_servers = Servers(settings, lasts, traceparent)
+        self._own_servers.holder = holder
+
+    @property
+    def _servers(self) -> Servers:
+        return redirected(self._own_servers)
 
     @property
     def urls(self) -> tuple[str, ...]:
@@ -177,8 +182,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             raise ValueError("adopt() needs the token of a lock")
         names = (lock_name(name),)
         route = lock_route(names[0])
-        spec = ClaimSpec(self._servers, route, {}, 0, renew=renew, names=names, token=token.strip())
-        spec.replaces_token = exclusive
+        spec = ClaimSpec(self._own_servers, route, {}, 0, renew=renew, names=names)
+        spec.token, spec.replaces_token = token.strip(), exclusive
         return self._for_lock(spec)
 
     def limits(
@@ -252,10 +257,10 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
     ) -> ClaimSpec:
         if taken := _OWN_FIELDS.intersection(further or ()):
             raise ValueError(f"`fields` cannot have {min(taken)}: use the options `ttl` and `wait`")
-        fields = {**own, "holder": self._servers.holder, **(further or {})}
+        fields = {**own, "holder": self._own_servers.holder, **(further or {})}
         fields["ttl"] = "none" if ttl is None or _is_none(ttl) else millis(seconds("ttl", ttl))
         waits, lasts = timeout_seconds("wait", wait), timeout_seconds("timeout", timeout)
-        return ClaimSpec(self._servers, route, fields, min(waits, lasts), lasts)
+        return ClaimSpec(self._own_servers, route, fields, min(waits, lasts), lasts)
 
     @abstractmethod
     def _for_lock(self, spec: ClaimSpec) -> ForLock: ...

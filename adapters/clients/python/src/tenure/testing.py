@@ -1,17 +1,21 @@
 """A temporary server for the tests of a program."""
 
 import contextlib
+import copy
 import os
 import shutil
 import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from importlib import metadata
 from pathlib import Path
 
+from ._cluster.redirection import TestServer
+from ._cluster.servers import Servers
 from ._errors import Unavailable
+from ._names import segment
 from ._threads import Client
 
 __all__ = ["server"]
@@ -21,11 +25,17 @@ _START_SECONDS = 60.0
 
 
 @contextlib.contextmanager
-def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
+def server(
+    program: str | os.PathLike[str] | None = None, *, redirect: bool = False
+) -> Iterator[str]:
     """Runs `tenure serve --dev` on a free port, with data of its own. Yields its URL.
 
     The program is `program`, the variable `TENURE`, `tenure` in the PATH, or that of the wheel
     `tenure-bin`. Meanwhile each new client uses this server, and no other settings.
+
+    With `redirect`, earlier clients use it too, unless they were given `urls`. Their open grants,
+    waits and watches stay with their cluster. The server creates the zones that clients were given
+    as `zone`. Without `redirect`, earlier clients use their cluster, and warn.
     """
     found = _find(os.fspath(program or os.environ.get("TENURE") or "tenure"))
     with _without_settings():
@@ -35,10 +45,26 @@ def server(program: str | os.PathLike[str] | None = None) -> Iterator[str]:
                 url = os.environ["TENURE_URLS"] = f"http://127.0.0.1:{port}"
                 with _running(os.path.abspath(found), port, log) as process:
                     if _becomes_ready(process, port, log):
-                        yield url
+                        with TestServer(url, _stand_ins(url) if redirect else None):
+                            yield url
                         return
                 output = log.read_text(errors="replace")
     raise RuntimeError(f"{found} did not start:\n{output}")
+
+
+def _stand_ins(url: str) -> Callable[[Servers], Servers]:
+    client = Client(url)  # before the test can change a variable
+
+    def stand_in(own: Servers) -> Servers:
+        settings = copy.copy(client._servers.settings)
+        if zone := own.settings.zone_argument:
+            client.request("PUT", f"/v1/zones/{segment(zone)}")
+            settings.zone = zone
+        servers = Servers(settings, own.patience, own.traceparent)
+        servers.holder = own.holder
+        return servers
+
+    return stand_in
 
 
 def _find(program: str) -> str:
@@ -105,7 +131,7 @@ def _becomes_ready(process: subprocess.Popen[bytes], port: int, log: Path) -> bo
         # The server prints its address once it listens. Until then the port may be another's.
         if f"127.0.0.1:{port} " in log.read_text(errors="replace"):
             with contextlib.suppress(Unavailable):
-                Client(patience=1).request("GET", "/readyz")
+                Client(f"http://127.0.0.1:{port}", patience=1).request("GET", "/readyz")
                 return True
         time.sleep(0.01)
     return False

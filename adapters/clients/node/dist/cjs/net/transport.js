@@ -5,6 +5,7 @@ exports.Transport = void 0;
 const abort_js_1 = require("../abort.js");
 const cleanups_js_1 = require("../cleanups.js");
 const errors_js_1 = require("../errors.js");
+const isolation_js_1 = require("../isolation.js");
 const time_js_1 = require("../time.js");
 const directory_js_1 = require("./directory.js");
 const failures_js_1 = require("./failures.js");
@@ -83,6 +84,7 @@ class Transport {
         };
     }
     async send(request) {
+        (0, isolation_js_1.checkIsolation)(this.#settings);
         this.#directory.resolveNames();
         this.#warnOfOtherZone(request);
         const { patience = this.patience, signal, isCleanup, background } = request;

@@ -33,6 +33,8 @@ export interface Settings {
     urls: Address[];
     /** Whether any source has addresses. */
     isConfigured: boolean;
+    /** Whether the program has given them, and not a variable or file. */
+    hasAddressOption: boolean;
     apiKey: Replaceable;
     ca: Replaceable;
     zone: string | undefined;

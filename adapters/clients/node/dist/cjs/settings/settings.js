@@ -40,6 +40,7 @@ function settingsOf(options, env) {
     return {
         urls: addresses,
         isConfigured: sources.some(sources_js_1.hasAddresses),
+        hasAddressOption: (0, sources_js_1.hasAddresses)(sourceOf(options)),
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,

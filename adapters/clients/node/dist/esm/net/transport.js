@@ -1,6 +1,7 @@
 import { throwIfAborted, within } from "../abort.js";
 import { Cleanups } from "../cleanups.js";
 import { TenureError, Unavailable, refusal } from "../errors.js";
+import { checkIsolation } from "../isolation.js";
 import { DAY_MS, now, span } from "../time.js";
 import { Directory } from "./directory.js";
 import { Failures } from "./failures.js";
@@ -68,6 +69,7 @@ export class Transport {
         };
     }
     async send(request) {
+        checkIsolation(this.#settings);
         this.#directory.resolveNames();
         this.#warnOfOtherZone(request);
         const { patience = this.patience, signal, isCleanup, background } = request;

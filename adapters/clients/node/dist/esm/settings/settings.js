@@ -36,6 +36,7 @@ export function settingsOf(options, env) {
     return {
         urls: addresses,
         isConfigured: sources.some(hasAddresses),
+        hasAddressOption: hasAddresses(sourceOf(options)),
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,

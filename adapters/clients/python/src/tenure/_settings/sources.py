@@ -26,10 +26,11 @@ class Settings:
         discovery: bool | None,
         proxy: str | None,
     ) -> None:
+        self.has_urls_argument, self.zone_argument = urls is not None, bare(zone or "")
         self._addresses = _addresses_in_variables() if urls is None else AddressList(urls)
         api_key = api_key or variable("TENURE_API_KEY")
         self.api_key = ApiKey(api_key) if api_key else None
-        self.zone = bare(zone or "") or variable("TENURE_ZONE")
+        self.zone = self.zone_argument or variable("TENURE_ZONE")
         if discovery is None:
             discovery = switch("TENURE_DISCOVERY", variable("TENURE_DISCOVERY"))
         self._discovery = discovery

@@ -2,13 +2,11 @@ package tenure;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertThrows;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Comparator;
 import java.util.Deque;
 import java.util.Map;
 import java.util.UUID;
@@ -25,6 +23,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import tenure.internal.base.Json;
+import tenure.internal.testing.DevServer;
 
 /** The tests of a class share a server. Each has its own lock name, clients and relays. */
 @Timeout(value = 90, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
@@ -40,22 +39,16 @@ abstract class ServerFixture {
     private final Deque<AutoCloseable> resources = new ConcurrentLinkedDeque<>();
     private final Client inspector = client();
 
-    /** Memory, if possible: a busy disk can stall a server for longer than a short ttl. */
-    private static Path data;
-
+    /** In memory, if possible: a busy disk can stall a server for longer than a short ttl. */
     @BeforeAll
     static void startServer(@TempDir Path folder) throws IOException {
         Path memory = Path.of("/dev/shm");
-        data = Files.createTempDirectory(Files.isDirectory(memory) ? memory : folder, "tenure");
-        server = new DevServer(data);
+        server = DevServer.start(Files.isDirectory(memory) ? memory : folder);
     }
 
     @AfterAll
     static void stopServer() throws IOException {
         server.close();
-        try (Stream<Path> files = Files.walk(data)) {
-            files.sorted(Comparator.reverseOrder()).forEach(file -> assertTrue(file.toFile().delete()));
-        }
     }
 
     @AfterEach

@@ -48,6 +48,7 @@ public final class Transport {
 
     /** Repeats a request until a server knows its outcome. */
     public Answer send(Request request) throws InterruptedException {
+        Isolation.check(context.settings());
         Call call = new Call(this, request);
         calls.add(call);
         try {

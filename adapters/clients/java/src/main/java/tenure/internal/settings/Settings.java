@@ -16,6 +16,7 @@ public final class Settings {
     private final List<String> warnings = new ArrayList<>();
     private List<Address> addresses = List.of();
     private boolean hasDefaultAddresses;
+    private boolean hasAddressOption;
     private Source keySource;
     private Supplier<ApiKey> apiKey = () -> ApiKey.NONE;
     private Optional<String> ca = Optional.empty();
@@ -41,6 +42,7 @@ public final class Settings {
             Settings settings = new Settings();
             Source given = Source.ofOptions(options);
             settings.add(given);
+            settings.hasAddressOption = !settings.addresses.isEmpty();
             settings.addZone(given);
             environment.ifPresent(variables -> settings.addEnvironmentAndFiles(variables, machine));
             settings.completeAddresses();
@@ -58,6 +60,11 @@ public final class Settings {
 
     public boolean hasDefaultAddresses() {
         return hasDefaultAddresses;
+    }
+
+    /** Whether the program has given the addresses, and not a variable or file. */
+    public boolean hasAddressOption() {
+        return hasAddressOption;
     }
 
     public ApiKey apiKey() {
