@@ -12,6 +12,7 @@ use super::ipc_messages::CommandStart;
 use super::spawn_and_reap::reexec_command;
 use crate::output::exit::{Code, Exit};
 use crate::system::{die_with_parent, ignored_signals, set_process_name};
+use rustix::io::Errno;
 use rustix::process::{Pid, Signal, getpid, getppid, kill_process};
 use rustix::stdio::dup2_stdin;
 use std::collections::BTreeMap;
@@ -155,10 +156,13 @@ pub(super) fn exec_when_started(
     let Some((program, arguments)) = command.split_first() else {
         return Err(Exit::usage("there is no command"));
     };
-    let error = Command::new(program)
-        .args(arguments)
-        .envs(environment)
-        .exec();
+    let exec = |command: &mut Command| command.args(arguments).envs(&environment).exec();
+    let error = exec(&mut Command::new(program));
+    // POSIX lets a shell run a script without `#!`. Unlike glibc, musl leaves that to the caller.
+    if Errno::from_io_error(&error) == Some(Errno::NOEXEC) {
+        let mut shell = Command::new("/bin/sh");
+        drop(exec(shell.args(["-c", r#"exec "$0" "$@""#]).arg(program)));
+    }
     drop(supervisor.write_all(&[0])); // unless the supervisor has ended
     // The exit codes that shells use for a command that they can't run.
     let code = match error.kind() {
