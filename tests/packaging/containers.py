@@ -21,6 +21,16 @@ from typing import Any
 
 PATIENCE_S = 90
 PATH = "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+# As in Debian's image, it knows no package before `update`.
+APT_GET = """#!/bin/sh -e
+case $* in
+update) mkdir -p /var/lib/apt/lists/main ;;
+"install -y "*ca-certificates)
+  test -d /var/lib/apt/lists/main
+  cat /usr/share/ca-certificates/mozilla/*.crt >/etc/ssl/certs/ca-certificates.crt ;;
+*) exit 100 ;;
+esac
+"""
 
 
 def run(*words: object, **options: Any) -> str:
@@ -63,7 +73,7 @@ class Image:
 
     def __init__(self, recipe: Path, context: Path) -> None:
         self.root, self.user = folder(), "0:0"
-        for line in recipe.read_text().splitlines():
+        for line in recipe.read_text().replace("\\\n", "").splitlines():
             word, _, rest = line.partition(" ")
             if word == "FROM":
                 self._base()
@@ -71,7 +81,7 @@ class Image:
                 source, target = rest.split()
                 shutil.copy(context / source, self.root / target[1:])
             elif word == "RUN":
-                run("chroot", self.root, "sh", "-c", rest)
+                run("chroot", self.root, "env", f"PATH={PATH}", "sh", "-c", rest)
             elif word == "USER":
                 self.user = rest
             elif word == "ENTRYPOINT":
@@ -80,7 +90,7 @@ class Image:
                 assert word in ("", "#", "ARG", "EXPOSE", "CMD"), f"unknown instruction {word}"
 
     def _base(self):
-        for name in ("usr", "etc", "dev", "proc", "var/lib"):
+        for name in ("usr", "etc/ssl/certs", "dev", "proc", "var/lib"):
             (self.root / name).mkdir(parents=True)
         for name in ("bin", "sbin", "lib", "lib64"):
             (self.root / name).symlink_to(f"usr/{name}")
@@ -88,6 +98,8 @@ class Image:
         run("mount", "--bind", "-o", "ro", "/usr", self.root / "usr")
         run("mount", "--bind", folder(), self.root / "usr/local")
         (self.root / "usr/local/bin").mkdir()
+        (self.root / "usr/local/bin/apt-get").write_text(APT_GET)
+        (self.root / "usr/local/bin/apt-get").chmod(0o755)
 
 
 class Network:
