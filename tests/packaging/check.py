@@ -131,6 +131,14 @@ def test_a_release_needs_the_version_of_its_tag_everywhere() -> None:
     release.check_notes()
 
 
+def test_the_wheel_and_the_npm_packages_repeat_and_fetch_nothing() -> None:
+    release.check_program_packages()
+
+
+def test_the_npm_command_becomes_the_program_or_names_its_file() -> None:
+    release.check_launcher()
+
+
 def test_a_build_uses_and_publishes_its_profile() -> None:
     release.check_profile()
 
@@ -173,7 +181,7 @@ def packaged_server(host: Host, once: str = "") -> Iterator[None]:
 
 def test_host_gets_the_program_from_the_archive() -> None:
     host = Host(network().attach()[1], results())
-    host.execute(as_root("tar -xf").replace("x86_64", platform.machine()))
+    host.execute(as_root("tar -xf").replace("x86_64", platform.machine()).replace("musl", "gnu"))
     host.execute(as_root(r"sudo install tenure-\*"))
     assert host.execute("/usr/local/bin/tenure --version", "job") == run(os.environ["TENURE"], "--version")
     assert host.execute("ls tenure-*").split() == ["COPYRIGHT", "LICENSE-APACHE", "client.toml", "tenure"]
@@ -489,6 +497,16 @@ def test_container_ends_cleanly_as_pid_1_and_keeps_its_locks():
         assert server.stop(signal.SIGTERM) == 0, server.log()
 
 
+def test_container_has_the_public_authorities() -> None:
+    """Without any, a server with an HTTPS webhook refuses to start."""
+    place, volume = network().attach(), folder() / "volume"
+    run("cp", "-a", image().root / "var/lib/tenure", volume)
+    args = f"serve --bootstrap --listen {place[0]}:17700 --data /var/lib/tenure --notify https://{place[0]}:17700"
+    server = Container(image(), place, args.split(), [(volume, "/var/lib/tenure", "rw")], image().user)
+    until("it is ready", lambda: server.status(f"https://{place[0]}:17700/readyz") == 200)
+    server.kill()
+
+
 def new_cluster():
     """The chart's cluster. Its pods start one by one, each before its name resolves."""
     key = folder() / "token.key"
@@ -775,6 +793,8 @@ def needs(name):
     yield "dpkg", "dpkg and binutils", all(map(shutil.which, ("dpkg-deb", "readelf", "strip")))
     if name.startswith(("test_chart", "test_pod")):
         yield "helm", "Helm", bool(shutil.which("helm"))
+    if name.startswith("test_the_npm"):
+        yield "node", "Node.js", bool(shutil.which("node"))
     if name.endswith("certificate"):
         yield "openssl", "OpenSSL", bool(shutil.which("openssl"))
     if name.startswith(("test_container", "test_host", "test_pod")):

@@ -1,17 +1,22 @@
 """Tests of the scripts that the release workflow runs."""
 
+import json
 import os
 import re
 import shutil
 import subprocess
 import tarfile
 import tomllib
+import zipfile
 from pathlib import Path
 
 from containers import folder, run
 
 SCRIPTS = Path("adapters/packaging/release")
 VERSION = tomllib.loads(Path("Cargo.toml").read_text())["workspace"]["package"]["version"]
+GNU = f"{os.uname().machine}-unknown-linux-gnu"
+MUSL = GNU.replace("gnu", "musl")
+PROFILE = f"tenure-{VERSION}-{GNU}.profdata"
 MAC = "aarch64-apple-darwin"
 TOOLS_OF_A_MAC = (
     "basename bash cat cut dirname find git grep gzip install ls mkdir mktemp rm sed shasum sort "
@@ -46,38 +51,86 @@ def build_on_a_mac(program: str) -> Path:
     return target / "dist"
 
 
-def with_stand_in(name: str, script: str) -> dict[str, str]:
-    """The environment of a build in which `script` replaces a tool."""
-    tool = folder() / name
-    tool.write_text(f"#!/bin/sh\n{script}\n")
-    tool.chmod(0o755)
+def with_stand_ins(**scripts: str) -> dict[str, str]:
+    """The environment of a build in which scripts replace tools."""
+    tools = folder()
+    for name, script in scripts.items():
+        (tools / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tools / name).chmod(0o755)
     return os.environ | {
-        "PATH": f"{tool.parent}:{os.environ['PATH']}",
+        "PATH": f"{tools}:{os.environ['PATH']}",
         "CARGO_TARGET_DIR": str(folder()),
         "DPKG_DEB_COMPRESSOR_TYPE": "none",
     }
 
 
-def check_profile() -> None:
+def build_with_profile(static: str) -> Path:
+    """Runs `build` with the targets of a release. The compiler writes TENURE, or `static`."""
     cargo = """if [ "$1" = tree ]; then exec echo crate; fi
 until [ "$1" = --target ]; do shift; done
 echo "$CARGO_ENCODED_RUSTFLAGS" >"$CARGO_TARGET_DIR/$2.flags"
+case $2 in *-musl) TENURE=$STATIC ;; esac
 install -D -s "$TENURE" "$CARGO_TARGET_DIR/$2/release/tenure"
 """
-    variables = with_stand_in("cargo", cargo)
-    target = Path(variables["CARGO_TARGET_DIR"])
-    host = run("rustc", "--print", "host-tuple").strip()
-    profile = target / f"dist/tenure-{VERSION}-{host}.profdata"  # in the folder that is replaced
-    profile.parent.mkdir()
-    profile.write_text("counts")
-    sums = run("adapters/packaging/build", "--profile", profile, env=variables)
-    [used] = re.findall(r"-Cprofile-use=([^\x1f]*)", (target / f"{host}.flags").read_text())
-    assert Path(used).read_text() == profile.read_text() == "counts"
-    assert profile.name in sums
+    sysroot = folder()
+    for triple in (GNU, MUSL):
+        (sysroot / "lib/rustlib" / triple / "lib").mkdir(parents=True)
+    rustc = f"[ $1 = -vV ] && echo host: {GNU} || echo {sysroot}"
+    variables = with_stand_ins(cargo=cargo, rustc=rustc) | {"STATIC": static}
+    results = Path(variables["CARGO_TARGET_DIR"], "dist")
+    results.mkdir()
+    (results / PROFILE).write_text("counts")  # in the folder that is replaced
+    run("adapters/packaging/build", "--profile", results / PROFILE, env=variables)
+    return results
+
+
+def check_profile() -> None:
+    results = build_with_profile("/bin/true")
+    [used] = re.findall(r"-Cprofile-use=([^\x1f]*)", (results.parent / f"{GNU}.flags").read_text())
+    assert Path(used).read_text() == (results / PROFILE).read_text() == "counts"
+    sums = (results / "SHA256SUMS").read_text()
+    assert PROFILE in sums and f"{MUSL}.tar.gz" in sums
+    root, [package] = folder(), results.glob("tenure_*.deb")
+    run("dpkg-deb", "--extract", package, root)
+    for server in (root / "usr/bin/tenure", results / "image/tenure"):
+        run("cmp", server, results.parent / GNU / "release/tenure")
+
+
+def pack_program(results: Path) -> Path:
+    out = folder() / "packages"
+    run(SCRIPTS / "pack_program.py", out, results)
+    return out
+
+
+def check_program_packages() -> None:
+    mac = build_on_a_mac("one")
+    packages = pack_program(mac)
+    run("diff", "-r", packages, pack_program(mac))
+    for name in ("tenure-bin", "tenure-bin-darwin-arm64"):
+        manifest = run("tar", "-xOf", packages / f"{name}-{VERSION}.tgz", "package/package.json")
+        assert not re.search("scripts|dependencies", manifest, re.IGNORECASE)
+        assert ("tenure" in json.loads(manifest)["bin"]) == (name == "tenure-bin")
+    [file] = packages.glob("*.whl")
+    with zipfile.ZipFile(file) as wheel:
+        assert b"Requires-Dist" not in wheel.read(f"tenure_bin-{VERSION}.dist-info/METADATA")
+
+
+def check_launcher() -> None:
+    modules = folder() / "a project/node_modules"
+    modules.mkdir(parents=True)
+    packages = pack_program(build_on_a_mac("one"))
+    run("tar", "-xf", packages / f"tenure-bin-{VERSION}.tgz", cwd=modules)
+    command = folder() / "tenure"
+    command.symlink_to(modules / "package/bin/tenure")
+    name = run("node", "-p", "`tenure-bin-${process.platform}-${process.arch}`").strip()
+    done = subprocess.run([command], capture_output=True, text=True)
+    assert done.returncode == 127 and f"{name}-{VERSION}.tgz" in done.stderr, done
+    run("install", "-D", "/bin/sh", modules / name / "bin/tenure")
+    assert run(command, "-c", "cat; echo $PPID", input="parent ") == f"parent {os.getpid()}\n"
 
 
 def check_wrong_llvm() -> None:
-    variables = with_stand_in("rustc", "echo host: x86_64-linux-gnu; echo LLVM version: 2.0")
+    variables = with_stand_ins(rustc="echo host: x86_64-linux-gnu; echo LLVM version: 2.0")
     command = ["adapters/packaging/build", "--train"]
     done = subprocess.run(command, capture_output=True, text=True, env=variables)
     assert done.returncode == 2 and "rustup component add llvm-tools" in done.stderr, done
@@ -106,7 +159,8 @@ def check_notes() -> None:
     versioned += [f"adapters/clients/{name}" for name in clients]
     run("cp", "--parents", SCRIPTS / "notes", *versioned, clone)
     notes, changelog = clone / SCRIPTS / "notes", clone / "CHANGELOG.md"
-    changelog.write_text(f"## {VERSION}, unreleased\n")
+    changelog.write_text(f"## {VERSION}, unreleased\nlocks\n")
+    assert run(notes, "--rehearse") == "locks\n"
     assert "CHANGELOG.md" in refusal(notes, tag)
     changelog.write_text(f"# Changes\n## {VERSION}\n### New\nlocks\n## 0.0.1\nold\n")
     assert run(notes, tag) == "### New\nlocks\n"
