@@ -210,10 +210,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
     let audited = AuditedNode { node, steps: 0 };
     let host = Host::new(audited, log, mesh, inbox, options).with_publisher(publisher);
     let status = host.status();
-    {
-        let mut known = statuses.lock().expect("no test panics in it");
-        known.insert(me, status);
-    }
+    tenure_rt::lock(&statuses).insert(me, status);
     host.run().await.expect("no server stops by itself");
 }
 
