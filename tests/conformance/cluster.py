@@ -144,6 +144,11 @@ class Cluster(Api):
         for server in self._servers.values():
             server.send_signal(signal.SIGSTOP)
 
+    def freeze_server(self, server: int) -> None:
+        """Pauses one server for good. The runner then asks only the others."""
+        self._servers[server].send_signal(signal.SIGSTOP)
+        del self.addresses[server]
+
     def kill(self, server: int) -> None:
         self._servers[server].kill()
         self._servers[server].wait()

@@ -1,4 +1,4 @@
-"""HAProxy and nginx in Debian's default configuration, in front of a secure server."""
+"""HAProxy and nginx in Debian's default configuration, in front of a cluster."""
 
 import asyncio
 import contextlib
@@ -117,8 +117,8 @@ class _Setup:
     @classmethod
     async def make(cls, s: Scene, certificate: Certificate | None) -> "_Setup":
         folder = s.folder()
-        assert s.cluster.ca
-        shutil.copy(s.cluster.ca, folder / "tenure-ca.crt")
+        if s.cluster.ca:
+            shutil.copy(s.cluster.ca, folder / "tenure-ca.crt")
         certificate = certificate or await Certificate.make(s)
         (folder / "locks.pem").write_text(certificate.with_key())
         network = await s.network()
@@ -151,6 +151,8 @@ async def haproxy(s: Scene, as_in_manual: bool, certificate: Certificate | None 
     section = setup.of_manual("haproxy")
     if not as_in_manual:
         section = re.sub(_HAPROXY_OPTIONS, "", section).replace(" check ", " ") + _HAPROXY_PREFIX
+    if not s.cluster.ca:
+        section = re.sub(r"ssl ca-file .*|default-server sni .*", "", section)
     file = setup.folder / "haproxy.cfg"
     file.write_text(defaults + section)
     command = [path_of("haproxy"), "-db", "-f", str(file)]

@@ -2,13 +2,24 @@
 
 import asyncio
 import os
+import time
 from urllib.parse import quote
 
 import proxies
 from api import Json, until
 from scene import LONG, Call, Client, Scene, refused, safe
 
-from .rules import heavy, http_only, needs, tls_only, with_earlier_release
+from .rules import (
+    alone,
+    heavy,
+    http_only,
+    lengthy,
+    needs,
+    not_for,
+    plain_only,
+    tls_only,
+    with_earlier_release,
+)
 
 PAIRS = '{url="http://a/b"}'
 NAMES = (
@@ -17,10 +28,16 @@ NAMES = (
     *("dir/", "a?b#c", "100%", "a%2Fb", "a+b c", "a&name=b", "a\\b", "a;b", "grüße/日本"),
 )
 WAITERS = 10
+# Their cases end TLS at the proxy, since so many handshakes overload a debug build.
+CROWD, KILLED = 500, 400
+# From this position on, a server suggests requests of over 6 s.
+DISTANT = 60
 # The exit code of `tenure` for a lock that another client holds.
 HELD = 73
 # The last release whose servers need names in the path, and are silent while a claim waits.
 WITHOUT_NAMES_IN_QUERY = "f185e645"
+# For long cases that are mainly about the servers. Go needs the least processor time.
+with_one_client = not_for("java", "node", "python-threads", "python-asyncio", "rust")
 
 
 async def tenure(s: Scene, *words: str) -> int:
@@ -155,3 +172,91 @@ async def a_killed_waiter_loses_its_turn_although_the_proxy_does_not_tell(s: Sce
     async with asyncio.timeout(10):
         await first.then("release")
         assert (await second).fence == first.fence + 1, "the dead client got the lock"
+
+
+async def queue_reaches(s: Scene, length: int) -> None:
+    async def is_reached() -> bool:
+        return bool((await s.view())["waiting"] == length)
+
+    await until(is_reached, pause=0.5)
+
+
+async def all_tickets(s: Scene) -> list[str]:
+    listed = await s.cluster.ask(f"GET /v1/tickets?limit={2 * CROWD}")
+    return [claim["ticket"] for claim in listed["tickets"]]
+
+
+async def queue_stays(s: Scene, before: list[str], seconds: float) -> None:
+    end = time.monotonic() + seconds
+
+    async def has_stayed() -> bool:
+        assert await all_tickets(s) == before, "a claim has lost its position"
+        return time.monotonic() > end
+
+    await until(has_stayed, pause=4)
+
+
+@lengthy
+@heavy
+@needs("haproxy")
+@http_only
+@plain_only
+async def a_distant_claim_keeps_its_position_although_the_proxy_ends_its_request(s: Scene) -> None:
+    await s.own_cluster()
+    proxy = await proxies.haproxy(s, as_in_manual=False)
+    await proxy.reconfigure("listen tenure\n", "listen tenure\n    timeout server 5s\n")
+    direct = await s.client()
+    first = await direct.lock(s.name)
+    ahead = direct.send("burst", name=s.name, tasks=DISTANT, ttl_ms=LONG, wait_ms=LONG)
+    await queue_reaches(s, DISTANT)
+    impatient = await s.client(urls=[proxy.url], ca=str(proxy.certificate.file), patience_ms=4500)
+    distant = impatient.lock(s.name, wait_ms=LONG)
+    await queue_reaches(s, DISTANT + 1)
+    await queue_stays(s, await all_tickets(s), seconds=10)
+    await first.then("release")
+    await (await distant).then("release")
+    await ahead
+
+
+@alone
+@needs("haproxy")
+@with_one_client
+@plain_only
+async def a_crowd_keeps_its_order_through_a_hung_server(s: Scene) -> None:
+    cluster = await s.own_cluster(3)
+    proxy = await proxies.haproxy(s, as_in_manual=True)  # which sends all to one server
+    await proxy.reconfigure("option abortonclose", "")
+    await (await s.client()).lock(s.name)
+    client = await proxy.client(s, own_process=True)
+    client.send("burst", name=s.name, tasks=CROWD, ttl_ms=LONG, wait_ms=LONG)
+    await queue_reaches(s, CROWD)
+    before = await all_tickets(s)
+    assert len(before) == CROWD
+    [(busiest, _)] = proxy.network.received.most_common(1)
+    cluster.freeze_server(busiest)
+    await queue_stays(s, before, seconds=45)  # a claim that does not return leaves after 30 s
+
+
+@alone
+@needs("haproxy")
+@with_one_client
+@plain_only
+async def a_crowd_of_killed_waiters_loses_its_turns_together(s: Scene) -> None:
+    await s.own_cluster()
+    proxy = await proxies.haproxy(s, as_in_manual=False)
+    first = await (await s.client()).lock(s.name)
+    doomed, client = await proxy.client(s, own_process=True), await proxy.client(s)
+    doomed.send("burst", name=s.name, tasks=KILLED, ttl_ms=s.renewed, wait_ms=LONG)
+    await queue_reaches(s, KILLED)
+    survivor = client.lock(s.name, wait_ms=LONG)
+    await queue_reaches(s, KILLED + 1)
+    others = client.send("burst", name=s.name, tasks=CROWD - KILLED - 1, ttl_ms=LONG, wait_ms=LONG)
+    await queue_reaches(s, CROWD)
+    await doomed.driver.program.stop()
+    async with asyncio.timeout(45):
+        await first.then("release")
+        await survivor
+    # One of the killed claims may have been getting the lock.
+    assert survivor.fence <= first.fence + 2, "other claims have passed it"
+    await survivor.then("release")
+    await others

@@ -352,6 +352,29 @@ class Rules(Core):
         self.lease()
         self.assertEqual([at for at, _ in self.route()], [0, 4, 4, 8, 8, 12, 12])
 
+    def asked_again(self) -> list[str]:
+        return [json.loads(each.send.body or b"")["ask_again"] for each in self.attempts]
+
+    def test_a_distant_claim_asks_rarely_except_after_a_failure(self) -> None:
+        self.client = tenure.Client(["http://a", "http://b"], patience=3)
+        far = answer(202, ask_again_ms=13_999)
+        self.script(far, answer(202), far, None, far, answer())
+        self.lease()
+        self.assertEqual(self.asked_again(), ["2000ms", "13999ms"] * 2 + ["2000ms"] * 2)
+        self.assertEqual(self.route()[3:5], [(0, "a"), (15, "b")])
+        self.script(far, None, *[far, None] * 20, far, answer())  # each silence takes 3 s
+        self.lease()
+        self.assertEqual(self.asked_again()[-3:], ["2000ms", "2000ms", "13999ms"])
+
+    def test_a_claim_ignores_an_unfit_suggestion(self) -> None:
+        self.script(*[answer(202, ask_again_ms=ms) for ms in (1, 14_001, "3000", 3000.5)], answer())
+        self.lease()
+        self.assertEqual(set(self.asked_again()), {"2000ms"})
+        for wait, ends in ((30, math.inf), (math.inf, 30)):
+            self.script(answer(202, ask_again_ms=11_000), answer(202, ask_again_ms=9000), answer())
+            self.perform(obtain(self.client.lock("a")._spec, self, wait, ends))
+            self.assertEqual(self.asked_again(), ["2000ms", "2000ms", "9000ms"])
+
     def test_a_wait_outlasts_a_pause_of_the_process(self) -> None:
         def serve(send: Send) -> Outcome:
             self.time += 60

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,6 +22,7 @@ type Answer struct {
 
 	body       []byte
 	retryAfter time.Duration
+	askAgain   time.Duration
 }
 
 // errRepeat asks for another attempt at the same server.
@@ -126,7 +128,7 @@ func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err err
 		claim := maps.Clone(r.Claim)
 		if r.WaitsUntil != 0 {
 			claim["wait"] = c.remainingWait()
-			if e.askAgain = c.askAgain; !c.isWaiting && c.t.turns.isBusy() {
+			if e.askAgain = cmp.Or(c.pace.suggested, c.askAgain); !c.isWaiting && c.t.turns.isBusy() {
 				e.askAgain = busyAskAgain
 			}
 			if !e.isOlderForm {
@@ -161,6 +163,7 @@ func (c *call) read(ctx context.Context, s *server, res *response, sent time.Dur
 		Code, Detail, Field, Outcome string
 		Warnings                     []string
 		RetryAfter                   int64 `json:"retry_after_ms"`
+		AskAgain                     int64 `json:"ask_again_ms"`
 	}
 	kind := res.header.Get("Content-Type")
 	isRefusal := strings.HasPrefix(kind, "application/problem+json")
@@ -173,7 +176,7 @@ func (c *call) read(ctx context.Context, s *server, res *response, sent time.Dur
 		}
 		return nil, foreign
 	}
-	a := &Answer{Sent: sent, body: res.body, retryAfter: FromMillis(body.RetryAfter)}
+	a := &Answer{Sent: sent, body: res.body, retryAfter: FromMillis(body.RetryAfter), askAgain: FromMillis(body.AskAgain)}
 	if !c.r.isForMembers {
 		a.Index = noteIndex(c.index(), res)
 	}

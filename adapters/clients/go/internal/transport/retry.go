@@ -39,6 +39,7 @@ type call struct {
 	doublings int           // of the timeout
 	pause     time.Duration // after this round
 	round     round
+	pace      pace
 	failures  map[*server]error // the last one of each configured server
 	// It has left an attempt for a server that was found. It does so only once,
 	// since one that fails requests would leave a slow server no time to answer.
@@ -140,9 +141,12 @@ func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
 			c.t.noteServed(s)
 			return a, err
 		case ctx.Err() != nil:
-			c.t.noteInterruption(s)
+			if !c.pace.isSlow() { // in a long attempt, a healthy server is silent too
+				c.t.noteInterruption(s)
+			}
 			continue
 		case err == errAskAgain:
+			c.followSuggestion(ctx, a)
 			if c.continueWait(s); c.isOver() {
 				c.failures[s] = errStillWaiting
 			}
@@ -205,6 +209,7 @@ func (c *call) noteFailure(ctx context.Context, s *server, a *Answer, err error)
 		c.round.asked = max(c.round.asked, a.retryAfter)
 	}
 	c.t.noteFailure(s)
+	c.pace.noteFailure(c.t.Now())
 	c.isWaiting, c.needsConfigured = false, s.isLearned()
 	c.silence = c.patience / 3 // on a slow network, the next attempt needs all that is left of a deadline
 	if s.isLearned() {

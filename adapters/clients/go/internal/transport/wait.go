@@ -42,7 +42,7 @@ func (c *call) await(ctx context.Context, s *server, e exchange) (*response, err
 	res, err := s.roundTripWithin(ctx, end-began, e)
 	if now := c.t.Now(); now > end+minClientPause {
 		c.renewPatience(now)
-	} else if err != nil && len(c.failures) == 0 { // the server was healthy until its answer was due
+	} else if c.pace.isSlow() || err != nil && len(c.failures) == 0 { // the server was healthy until its answer was due
 		c.renewPatience(min(now, due))
 	}
 	return res, err

@@ -301,6 +301,11 @@ export interface components {
             position?: number | null;
             /** @description Whether the queue entry stays for a retry. If not, the claim is cancelled now. */
             kept: boolean;
+            /**
+             * Format: uint64
+             * @description A longer `ask_again` for the next request, which then ends early if the turn comes near.
+             */
+            ask_again_ms?: number | null;
         };
         /** @description A renewed grant. */
         RenewedBody: {

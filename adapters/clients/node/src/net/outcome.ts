@@ -1,6 +1,6 @@
 // The table of outcomes in docs/internals/retries.md.
 import { refusal } from "../errors.js";
-import type { ProblemBody } from "../openapi.js";
+import type { ProblemBody, TicketBody } from "../openapi.js";
 import { Untrusted } from "./authority.js";
 import type { Incoming } from "./exchange.js";
 import { isRefused } from "./server.js";
@@ -20,6 +20,8 @@ export interface Failure {
     kind: "waiting" | "old" | "late" | "busy" | "timeout" | "rejected" | "not-listening" | "failed";
     message: string;
     retryAfter?: number;
+    /** What the server suggests to a claim that waits. */
+    askAgain?: number;
     /** The server says that this attempt had no effect. */
     isNotApplied?: boolean;
     /** Node.js refuses to send the request, because of a mistake of the program. */
@@ -61,7 +63,7 @@ export interface Accepted {
 
 export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, accepted: Accepted): Outcome {
     const type = headers["content-type"] ?? "";
-    if (status === 202 && accepted.asksAgain && type.startsWith("application/json")) return WAITING;
+    if (status === 202 && accepted.asksAgain && type.startsWith("application/json")) return waiting(bytes);
     if (status === 202 && !accepted.acceptsTicket) return { kind: "failed", message: "no majority has ended the wait" };
     const index = headers["lock-index"];
     const success = (body: unknown): Outcome => ({ kind: "success", answer: { body, sent, index: String(index) } });
@@ -80,6 +82,15 @@ export function outcomeOf({ status, headers, bytes }: Incoming, sent: number, ac
         ? /^[ -~]{1,100}/.exec(bytes.toString("latin1", 0, 100))?.[0]
         : undefined;
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
+}
+
+function waiting(ticket: Buffer): Failure {
+    try {
+        const { ask_again_ms } = JSON.parse(ticket.toString()) as TicketBody;
+        return Number.isInteger(ask_again_ms) ? { ...WAITING, askAgain: ask_again_ms! } : WAITING;
+    } catch {
+        return WAITING;
+    }
 }
 
 function outcomeOfProblem(problem: ProblemBody, { isNewForm }: Accepted): Outcome {

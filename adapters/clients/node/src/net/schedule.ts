@@ -1,4 +1,5 @@
 import type { Failure } from "./outcome.js";
+import { Pace } from "./pace.js";
 import type { Key, Request } from "./request.js";
 import { now } from "../time.js";
 
@@ -11,9 +12,9 @@ const SHARED_MS_MIN = 1500;
 
 /** The timeouts and pauses of one request, and the time that it has left. */
 export class Schedule {
-    /** The `ask_again` of a claim that may wait, else 0. Like the timeout, it leaves time for the next server. */
-    readonly askAgain: number;
+    readonly pace = new Pace();
     timeout: number;
+    readonly #usualAskAgain: number;
     readonly #firstTimeout: number;
     /** How long an attempt waits at an older server. If that hangs, time must be left for another. */
     readonly #oldWait: number;
@@ -35,12 +36,17 @@ export class Schedule {
         const share = hasSeveralServers ? Math.min(patience, Math.max(deadline - now(), SHARED_MS_MIN)) / 3 : Infinity;
         this.timeout = Math.min(Math.max(Math.min(timeout, share, TIMEOUT_MS.first), 2 * latency), TIMEOUT_MS.most);
         this.#firstTimeout = this.timeout;
-        this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
+        this.#usualAskAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
         this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - now()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
         this.#patience = patience;
         this.#deadline = deadline;
         this.#key = key;
         this.#waitEnd = now() + wait + silence;
+    }
+
+    /** The `ask_again` of a claim that may wait, else 0. Like the timeout, it leaves time for the next server. */
+    get askAgain(): number {
+        return this.pace.suggested ?? this.#usualAskAgain;
     }
 
     get left(): number {
@@ -68,7 +74,8 @@ export class Schedule {
     }
 
     /** The claim still waits, so earlier failures do not count. `sent` is when its attempt began. */
-    onWaiting(sent: number): void {
+    onWaiting(sent: number, { askAgain = 0 }: Failure): void {
+        this.pace.follow(askAgain, Math.min(this.#waitEnd, this.#deadline));
         // A process that was paused beyond its wait has yet to ask for the outcome.
         if (sent < this.#waitEnd) this.#waitEnd = Math.max(this.#waitEnd, now());
         this.#patienceEnd = Infinity;

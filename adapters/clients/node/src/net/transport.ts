@@ -154,15 +154,15 @@ export class Transport {
             // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave: boolean = !learned && !failures.isEmpty && !hasLeft;
             const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason: unknown) => {
-                this.#onCancelled(server, request);
+                if (!schedule.pace.suggested) this.#onCancelled(server, request); // else its silence is expected
                 throw reason;
             });
             if (progress.isOldForm && outcome.kind === "success") checkLockName(request.path, outcome.answer.body!);
             progress.isOldForm = outcome.kind === "old";
             if (progress.isOldForm || (zone && this.#leavesZone(request, outcome))) continue;
             if (isFinal(outcome)) return outcome;
-            if (outcome === WAITING) {
-                schedule.onWaiting(sent);
+            if (outcome.kind === "waiting") {
+                schedule.onWaiting(sent, outcome);
                 failures = new Failures(directory.hosts);
                 hasLeft = false;
                 continue;
@@ -257,8 +257,9 @@ export class Transport {
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
-            if (isFinal(outcome) || outcome === WAITING || outcome.kind === "old") turns.onServed();
-            progress.needsTurn = outcome !== WAITING || isOldForm;
+            if (isFinal(outcome) || outcome.kind === "waiting" || outcome.kind === "old") turns.onServed();
+            progress.needsTurn = outcome.kind !== "waiting" || isOldForm;
+            if (progress.needsTurn) schedule.pace.onFailure(outcome);
             return outcome;
         } finally {
             stopListening?.();
@@ -301,7 +302,7 @@ export class Transport {
             this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, { ...request, isNewForm, asksAgain });
-            if (isFinal(outcome) || outcome === WAITING) this.#onServed(server, path);
+            if (isFinal(outcome) || outcome.kind === "waiting") this.#onServed(server, path);
             else if (key && outcome.isNotApplied) key.uncertain -= 1;
             return outcome;
         }, failureOf);

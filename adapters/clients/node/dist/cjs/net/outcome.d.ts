@@ -13,6 +13,8 @@ export interface Failure {
     kind: "waiting" | "old" | "late" | "busy" | "timeout" | "rejected" | "not-listening" | "failed";
     message: string;
     retryAfter?: number;
+    /** What the server suggests to a claim that waits. */
+    askAgain?: number;
     /** The server says that this attempt had no effect. */
     isNotApplied?: boolean;
     /** Node.js refuses to send the request, because of a mistake of the program. */

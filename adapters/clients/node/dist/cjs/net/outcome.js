@@ -17,7 +17,7 @@ function isFinal(outcome) {
 function outcomeOf({ status, headers, bytes }, sent, accepted) {
     const type = headers["content-type"] ?? "";
     if (status === 202 && accepted.asksAgain && type.startsWith("application/json"))
-        return exports.WAITING;
+        return waiting(bytes);
     if (status === 202 && !accepted.acceptsTicket)
         return { kind: "failed", message: "no majority has ended the wait" };
     const index = headers["lock-index"];
@@ -41,6 +41,15 @@ function outcomeOf({ status, headers, bytes }, sent, accepted) {
         ? /^[ -~]{1,100}/.exec(bytes.toString("latin1", 0, 100))?.[0]
         : undefined;
     return { kind, message: `status ${status}${text ? `: ${text}` : ", and not an answer of Tenure"}` };
+}
+function waiting(ticket) {
+    try {
+        const { ask_again_ms } = JSON.parse(ticket.toString());
+        return Number.isInteger(ask_again_ms) ? { ...exports.WAITING, askAgain: ask_again_ms } : exports.WAITING;
+    }
+    catch {
+        return exports.WAITING;
+    }
 }
 function outcomeOfProblem(problem, { isNewForm }) {
     const { code, field, status, retry_after_ms } = problem;

@@ -1,4 +1,5 @@
 import type { Failure } from "./outcome.js";
+import { Pace } from "./pace.js";
 import type { Request } from "./request.js";
 export declare const TIMEOUT_MS: {
     first: number;
@@ -13,18 +14,19 @@ export declare const ASK_AGAIN_MS: {
 /** The timeouts and pauses of one request, and the time that it has left. */
 export declare class Schedule {
     #private;
-    /** The `ask_again` of a claim that may wait, else 0. Like the timeout, it leaves time for the next server. */
-    readonly askAgain: number;
+    readonly pace: Pace;
     timeout: number;
     /** `latency` is how long the last answered attempt took. */
     constructor(request: Request, patience: number, latency: number, hasSeveralServers: boolean);
+    /** The `ask_again` of a claim that may wait, else 0. Like the timeout, it leaves time for the next server. */
+    get askAgain(): number;
     get left(): number;
     /** Whether the claim waits longer than an attempt at an older server, which is silent meanwhile. */
     get outlastsOldAttempt(): boolean;
     /** How long the next attempt may take. The time for which it asks to wait may exceed the patience. */
     timeOfAttempt({ wait, silence }: Request, isOldForm: boolean): number;
     /** The claim still waits, so earlier failures do not count. `sent` is when its attempt began. */
-    onWaiting(sent: number): void;
+    onWaiting(sent: number, { askAgain }: Failure): void;
     /** The request has queued for so long while the servers answered others, which costs no patience. */
     postpone(ms: number): void;
     /** A long poll has its first turn. Its wait at a server uses up no patience. */

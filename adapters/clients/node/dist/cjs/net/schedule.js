@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Schedule = exports.ASK_AGAIN_MS = exports.TIMEOUT_MS = void 0;
+const pace_js_1 = require("./pace.js");
 const time_js_1 = require("../time.js");
 exports.TIMEOUT_MS = { first: 2000, most: 20_000 };
 const PAUSE_MS = { first: 50, most: 500 };
@@ -10,9 +11,9 @@ exports.ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
 const SHARED_MS_MIN = 1500;
 /** The timeouts and pauses of one request, and the time that it has left. */
 class Schedule {
-    /** The `ask_again` of a claim that may wait, else 0. Like the timeout, it leaves time for the next server. */
-    askAgain;
+    pace = new pace_js_1.Pace();
     timeout;
+    #usualAskAgain;
     #firstTimeout;
     /** How long an attempt waits at an older server. If that hangs, time must be left for another. */
     #oldWait;
@@ -33,12 +34,16 @@ class Schedule {
         const share = hasSeveralServers ? Math.min(patience, Math.max(deadline - (0, time_js_1.now)(), SHARED_MS_MIN)) / 3 : Infinity;
         this.timeout = Math.min(Math.max(Math.min(timeout, share, exports.TIMEOUT_MS.first), 2 * latency), exports.TIMEOUT_MS.most);
         this.#firstTimeout = this.timeout;
-        this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, exports.ASK_AGAIN_MS.least), exports.ASK_AGAIN_MS.most) : 0;
+        this.#usualAskAgain = wait > 0 ? Math.min(Math.max(this.timeout, exports.ASK_AGAIN_MS.least), exports.ASK_AGAIN_MS.most) : 0;
         this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - (0, time_js_1.now)()) / 3, exports.ASK_AGAIN_MS.most), exports.ASK_AGAIN_MS.old);
         this.#patience = patience;
         this.#deadline = deadline;
         this.#key = key;
         this.#waitEnd = (0, time_js_1.now)() + wait + silence;
+    }
+    /** The `ask_again` of a claim that may wait, else 0. Like the timeout, it leaves time for the next server. */
+    get askAgain() {
+        return this.pace.suggested ?? this.#usualAskAgain;
     }
     get left() {
         return Math.min(this.#patienceEnd, this.#end) - (0, time_js_1.now)();
@@ -58,7 +63,8 @@ class Schedule {
         return Math.min(waiting + Math.min(this.timeout + silence, this.left), this.#end - (0, time_js_1.now)());
     }
     /** The claim still waits, so earlier failures do not count. `sent` is when its attempt began. */
-    onWaiting(sent) {
+    onWaiting(sent, { askAgain = 0 }) {
+        this.pace.follow(askAgain, Math.min(this.#waitEnd, this.#deadline));
         // A process that was paused beyond its wait has yet to ask for the outcome.
         if (sent < this.#waitEnd)
             this.#waitEnd = Math.max(this.#waitEnd, (0, time_js_1.now)());

@@ -136,7 +136,8 @@ class Transport {
             // so only once, since one that fails requests would leave a slow server no time to answer.
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
             const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
-                this.#onCancelled(server, request);
+                if (!schedule.pace.suggested)
+                    this.#onCancelled(server, request); // else its silence is expected
                 throw reason;
             });
             if (progress.isOldForm && outcome.kind === "success")
@@ -146,8 +147,8 @@ class Transport {
                 continue;
             if ((0, outcome_js_1.isFinal)(outcome))
                 return outcome;
-            if (outcome === outcome_js_1.WAITING) {
-                schedule.onWaiting(sent);
+            if (outcome.kind === "waiting") {
+                schedule.onWaiting(sent, outcome);
                 failures = new failures_js_1.Failures(directory.hosts);
                 hasLeft = false;
                 continue;
@@ -249,9 +250,11 @@ class Transport {
         });
         try {
             outcome = (await (0, abort_js_1.within)(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
-            if ((0, outcome_js_1.isFinal)(outcome) || outcome === outcome_js_1.WAITING || outcome.kind === "old")
+            if ((0, outcome_js_1.isFinal)(outcome) || outcome.kind === "waiting" || outcome.kind === "old")
                 turns.onServed();
-            progress.needsTurn = outcome !== outcome_js_1.WAITING || isOldForm;
+            progress.needsTurn = outcome.kind !== "waiting" || isOldForm;
+            if (progress.needsTurn)
+                schedule.pace.onFailure(outcome);
             return outcome;
         }
         finally {
@@ -300,7 +303,7 @@ class Transport {
             this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
             const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, { ...request, isNewForm, asksAgain });
-            if ((0, outcome_js_1.isFinal)(outcome) || outcome === outcome_js_1.WAITING)
+            if ((0, outcome_js_1.isFinal)(outcome) || outcome.kind === "waiting")
                 this.#onServed(server, path);
             else if (key && outcome.isNotApplied)
                 key.uncertain -= 1;

@@ -1,11 +1,13 @@
+import { Pace } from "./pace.js";
 import { now } from "../time.js";
 export const TIMEOUT_MS = { first: 2000, most: 20_000 };
 const PAUSE_MS = { first: 50, most: 500 };
 export const ASK_AGAIN_MS = { least: 50, most: 2000, old: 20_000 };
 const SHARED_MS_MIN = 1500;
 export class Schedule {
-    askAgain;
+    pace = new Pace();
     timeout;
+    #usualAskAgain;
     #firstTimeout;
     #oldWait;
     #patience;
@@ -21,12 +23,15 @@ export class Schedule {
         const share = hasSeveralServers ? Math.min(patience, Math.max(deadline - now(), SHARED_MS_MIN)) / 3 : Infinity;
         this.timeout = Math.min(Math.max(Math.min(timeout, share, TIMEOUT_MS.first), 2 * latency), TIMEOUT_MS.most);
         this.#firstTimeout = this.timeout;
-        this.askAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
+        this.#usualAskAgain = wait > 0 ? Math.min(Math.max(this.timeout, ASK_AGAIN_MS.least), ASK_AGAIN_MS.most) : 0;
         this.#oldWait = Math.min(Math.max(Math.min(wait, deadline - now()) / 3, ASK_AGAIN_MS.most), ASK_AGAIN_MS.old);
         this.#patience = patience;
         this.#deadline = deadline;
         this.#key = key;
         this.#waitEnd = now() + wait + silence;
+    }
+    get askAgain() {
+        return this.pace.suggested ?? this.#usualAskAgain;
     }
     get left() {
         return Math.min(this.#patienceEnd, this.#end) - now();
@@ -43,7 +48,8 @@ export class Schedule {
         const waiting = wait ? Math.min(Math.max(this.#waitEnd - now(), 0), isOldForm ? Infinity : this.askAgain) : 0;
         return Math.min(waiting + Math.min(this.timeout + silence, this.left), this.#end - now());
     }
-    onWaiting(sent) {
+    onWaiting(sent, { askAgain = 0 }) {
+        this.pace.follow(askAgain, Math.min(this.#waitEnd, this.#deadline));
         if (sent < this.#waitEnd)
             this.#waitEnd = Math.max(this.#waitEnd, now());
         this.#patienceEnd = Infinity;

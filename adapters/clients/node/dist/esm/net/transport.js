@@ -119,7 +119,8 @@ export class Transport {
             const isCutShort = schedule.left < schedule.timeout;
             const mayLeave = !learned && !failures.isEmpty && !hasLeft;
             const outcome = await this.#try(server, request, index, progress, mayLeave).catch((reason) => {
-                this.#onCancelled(server, request);
+                if (!schedule.pace.suggested)
+                    this.#onCancelled(server, request);
                 throw reason;
             });
             if (progress.isOldForm && outcome.kind === "success")
@@ -129,8 +130,8 @@ export class Transport {
                 continue;
             if (isFinal(outcome))
                 return outcome;
-            if (outcome === WAITING) {
-                schedule.onWaiting(sent);
+            if (outcome.kind === "waiting") {
+                schedule.onWaiting(sent, outcome);
                 failures = new Failures(directory.hosts);
                 hasLeft = false;
                 continue;
@@ -225,9 +226,11 @@ export class Transport {
         });
         try {
             outcome = (await within(timeout, [attempt.outcome, ...overdue.answers, found], options)) ?? ifSilent;
-            if (isFinal(outcome) || outcome === WAITING || outcome.kind === "old")
+            if (isFinal(outcome) || outcome.kind === "waiting" || outcome.kind === "old")
                 turns.onServed();
-            progress.needsTurn = outcome !== WAITING || isOldForm;
+            progress.needsTurn = outcome.kind !== "waiting" || isOldForm;
+            if (progress.needsTurn)
+                schedule.pace.onFailure(outcome);
             return outcome;
         }
         finally {
@@ -276,7 +279,7 @@ export class Transport {
             this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
             const outcome = outcomeOf(incoming, sent, { ...request, isNewForm, asksAgain });
-            if (isFinal(outcome) || outcome === WAITING)
+            if (isFinal(outcome) || outcome.kind === "waiting")
                 this.#onServed(server, path);
             else if (key && outcome.isNotApplied)
                 key.uncertain -= 1;

@@ -13,6 +13,7 @@ from .._steps import Exchange, Failed, Receive, Response, Send, Signal, Sleep, S
 from .._time import now
 from .hosts import Server, at_either_port
 from .messages import FIRST_TIMEOUT, ME, TIMEOUT_MAX, Answer, Request, decode
+from .pace import Pace
 from .servers import Servers
 from .trust import key_for, trust_for, with_trust
 
@@ -57,6 +58,7 @@ class Attempts:
         self._turn: Signal | None = None
         # Whether the last answer was that the claim waits.
         self._is_waiting = False
+        self._pace = Pace(request)
         # The time in the queue for turns during which the servers answered other requests.
         self._excused = 0.0
 
@@ -121,12 +123,14 @@ class Attempts:
     def note_failure(self) -> None:
         """Takes note of a failed attempt."""
         self._end_turn()
+        self._pace.note_failure()
         self._has_failed, self._is_waiting = True, False
         if self._patient_since == math.inf:
             self._patient_since = now()
 
-    def note_healthy_wait(self) -> None:
+    def note_healthy_wait(self, answer: Answer) -> None:
         """Counts the patience and the timeouts from their beginning again."""
+        self._pace.follow(answer.body.get("ask_again_ms"))
         self._has_failed, self._is_waiting = False, True
         self._patient_since, self._excused = math.inf, 0.0
         self._growth = 1
@@ -196,7 +200,7 @@ class Attempts:
 
     def _end_of_attempt(self, began: float, timeout: float, is_old: bool) -> float:
         request = self._request
-        end = began + request.poll + timeout
+        end = began + self._pace.poll() + timeout
         if request.waits_until is not None:
             last = max(began, request.waits_until) + timeout
             if is_old:
@@ -285,7 +289,7 @@ class Attempts:
         servers, request = self._servers, self._request
         target = request.target(servers.root, is_old)
         is_brief = not self._is_waiting and self._turns.are_scarce()
-        body = request.body(is_old, _SCARCE_POLL if is_brief else math.inf)
+        body = request.body(is_old, min(self._pace.poll(), _SCARCE_POLL if is_brief else math.inf))
         self._sent_key = key = key_for(servers.settings, server.host)
         trust = trust_for(servers.settings, server.host, url, key)
         headers = {"Authorization": f"Bearer {key}"} if key else {}

@@ -78,7 +78,7 @@ class Request:
         query += [self.query] if self.query else []
         return self.route.target("" if self.is_raw else root, query, is_for_old_server)
 
-    def body(self, is_for_old_server: bool, poll_max: float) -> bytes | None:
+    def body(self, is_for_old_server: bool, ask_again: float) -> bytes | None:
         """The body of the next attempt."""
         fields = {name: value for name, value in self.fields.items() if value is not None}
         if self.waits_until is not None:
@@ -87,7 +87,7 @@ class Request:
             wait = left if self.has_long_wait else min(left, SHORT_WAIT_MAX)
             fields["wait"] = millis(wait) if wait < WAIT_MAX else "forever"
             if not is_for_old_server:
-                fields["ask_again"] = millis(min(self.poll, poll_max))
+                fields["ask_again"] = millis(ask_again)
         return json.dumps(fields).encode() if fields and self.method != "GET" else None
 
 

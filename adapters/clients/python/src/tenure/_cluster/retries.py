@@ -80,7 +80,7 @@ class _Rounds:
                 if answer.status != 202 or self._request.waits_until is None:
                     return answer
                 waits_at = server
-                self._on_healthy_wait()
+                self._on_healthy_wait(answer)
                 continue
             except Failed as failure:
                 failure.forget_frames()
@@ -106,8 +106,8 @@ class _Rounds:
     def _untried(self) -> list[Server]:
         return [server for server in self._servers.configured() if server not in self._round]
 
-    def _on_healthy_wait(self) -> None:
-        self._attempts.note_healthy_wait()
+    def _on_healthy_wait(self, answer: Answer) -> None:
+        self._attempts.note_healthy_wait(answer)
         self._pause = _PAUSE_MIN
         self._failures.clear()  # the other servers have had time to recover
         self._round.clear()

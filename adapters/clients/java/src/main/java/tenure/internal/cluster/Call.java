@@ -92,6 +92,7 @@ final class Call {
             if (outcome.isFinal()) {
                 return current;
             }
+            request.onOutcome(outcome);
             if (outcome.kind() == Outcome.Kind.WAITING) {
                 onHealthyWait(server);
             }

@@ -15,7 +15,7 @@ import tenure.internal.settings.ApiKey;
 
 /** What all attempts of a request have in common. */
 public final class Request {
-    /** How long a server holds one attempt of a waiting claim, at most. */
+    /** How long a server holds one attempt of a waiting claim, unless it suggests more. */
     static final long ASK_AGAIN = 2 * SECOND;
     /** The same while it has a turn that others may need. */
     private static final long BUSY_ASK_AGAIN = 50 * MILLISECOND;
@@ -43,6 +43,7 @@ public final class Request {
     private final String method;
     private final Target target;
     private final Map<String, String> headers = new HashMap<>();
+    private final Pace pace = new Pace();
     private Map<String, ?> body = Map.of();
     private IdempotencyKey key;
     private long waitsUntil;
@@ -153,9 +154,19 @@ public final class Request {
 
     /** How long a healthy server is silent in one attempt of a claim. One that hangs must leave time for another. */
     long holdTime(boolean isOlderForm) {
-        return isOlderForm
-            ? Math.min(Math.max((Math.min(deadline, waitsUntil) - created) / 3, ASK_AGAIN), Timeouts.MAX)
-            : Math.min(Math.max((deadline - created) / 3, SECOND / 2), hasBusyTurn ? BUSY_ASK_AGAIN : ASK_AGAIN);
+        if (isOlderForm) {
+            return Math.min(Math.max((Math.min(deadline, waitsUntil) - created) / 3, ASK_AGAIN), Timeouts.MAX);
+        }
+        long usual = Math.min(Math.max((deadline - created) / 3, SECOND / 2), ASK_AGAIN);
+        return hasBusyTurn ? BUSY_ASK_AGAIN : pace.askAgainOr(usual);
+    }
+
+    void onOutcome(Outcome outcome) {
+        if (outcome.kind() == Outcome.Kind.WAITING) {
+            pace.follow(outcome.answer(), Math.min(deadline, waitsUntil));
+        } else if (!outcome.staysAtServer()) {
+            pace.onFailure();
+        }
     }
 
     void onAttempt(boolean isInBusyTurn) {
