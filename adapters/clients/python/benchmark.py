@@ -1,8 +1,10 @@
 """Measures what the client costs. It is no test: docs/operate/performance.md has its figures.
 
-    python benchmark.py [cycles] [idle] [busy]
+    python benchmark.py [cycles] [idle] [busy] [waiting]
+    python benchmark.py against COMMIT PROGRAM
 
 It needs `tenure` as for `tenure.testing`. With redis-py and `redis-server` it measures those too.
+`against` compares `waiting` with the library of a commit and its server. Both need Linux.
 """
 
 import asyncio
@@ -11,19 +13,28 @@ import http.client
 import importlib
 import importlib.util
 import json
+import os
+import re
+import resource
 import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import tenure
 import tenure.testing
 
 # The contenders take turns, so that each meets the same load on the machine.
 ROUNDS, CYCLES = 50, 100
+WAITERS, WAITING_ROUNDS = 2000, 3
+# A multiple of the shortest and the longest interval at which a claim asks again.
+WAITING_SECONDS = 28
+PEERS = {"tenure.Client": "redis-py", "tenure.AsyncClient": "redis-py with asyncio"}
 Batch = Callable[[], object]
 
 
@@ -50,19 +61,19 @@ def blocking(lock: Callable[[], contextlib.AbstractContextManager[object]]) -> B
     return batch
 
 
-def with_asyncio(runner: asyncio.Runner) -> Batch:
-    client = tenure.AsyncClient()
-
+def with_asyncio(
+    runner: asyncio.Runner, lock: Callable[[], contextlib.AbstractAsyncContextManager[object]]
+) -> Batch:
     async def batch() -> None:
         for _ in range(CYCLES):
-            async with client.lock("asyncio"):
+            async with lock():
                 pass
 
     return lambda: runner.run(batch())
 
 
 @contextlib.contextmanager
-def with_redis() -> Iterator[Batch]:
+def with_redis(runner: asyncio.Runner) -> Iterator[dict[str, Batch]]:
     redis = importlib.import_module("redis")
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
@@ -71,22 +82,30 @@ def with_redis() -> Iterator[Batch]:
         try:
             assert server.stdout and any("Ready to accept" in line for line in server.stdout)
             client = redis.Redis("127.0.0.1", port)
-            yield blocking(lambda: client.lock("redis", timeout=30))
+            other = importlib.import_module("redis.asyncio").Redis(host="127.0.0.1", port=port)
+            print(f"Redis {client.info()['redis_version']}, redis-py {redis.__version__}")
+            yield {
+                "redis-py": blocking(lambda: client.lock("redis", timeout=30)),
+                "redis-py with asyncio": with_asyncio(
+                    runner, lambda: other.lock("aio", timeout=30)
+                ),
+            }
+            runner.run(other.aclose())
         finally:
             server.kill()
 
 
 def cycles(url: str) -> None:
     """Takes and releases a lock, and counts the processor time of this process."""
-    client = tenure.Client()
-    with contextlib.ExitStack() as stack:
+    client, other = tenure.Client(), tenure.AsyncClient()
+    with asyncio.Runner() as runner, contextlib.ExitStack() as stack:
         batches = {
             "http.client by hand": by_hand(url),
             "tenure.Client": blocking(lambda: client.lock("blocking")),
-            "tenure.AsyncClient": with_asyncio(stack.enter_context(asyncio.Runner())),
+            "tenure.AsyncClient": with_asyncio(runner, lambda: other.lock("asyncio")),
         }
         if importlib.util.find_spec("redis") and shutil.which("redis-server"):
-            batches["redis-py"] = stack.enter_context(with_redis())
+            batches |= stack.enter_context(with_redis(runner))
         else:
             print("redis-py: left out, because it or redis-server is not installed")
         used = dict.fromkeys(batches, 0.0)
@@ -98,6 +117,9 @@ def cycles(url: str) -> None:
     for name, seconds in used.items():
         share = used["http.client by hand"] / seconds
         print(f"{name}: {ROUNDS * CYCLES / seconds:.0f} cycles per CPU-second ({share:.2f})")
+    for name, peer in PEERS.items():
+        if peer in used:
+            print(f"CPU time of {name} over {peer}: {used[name] / used[peer]:.2f}")
 
 
 def idle(url: str) -> None:
@@ -146,10 +168,75 @@ def busy(url: str) -> None:
         lock.release()
 
 
-if __name__ == "__main__":
-    parts = {part.__name__: part for part in (cycles, idle, busy)}
+def server_time() -> float:
+    """The processor time of the server, which is the only child of this process."""
+    for file in Path("/proc").glob("[0-9]*/stat"):
+        with contextlib.suppress(OSError):  # that process has ended
+            fields = file.read_bytes().rpartition(b")")[2].split()
+            parent, user, system = (int(fields[column]) for column in (1, 11, 12))
+            if parent == os.getpid():
+                return (user + system) / os.sysconf("SC_CLK_TCK")
+    raise RuntimeError("/proc does not show the server")
+
+
+def waiting(url: str) -> None:
+    """Lets 2,000 claims of one `AsyncClient` wait for one lock."""
+
+    async def measure() -> None:
+        async with tenure.AsyncClient() as client, client.lock("waiting", ttl="1h"):
+            claims: list[asyncio.Task[object]] = []
+            for _ in range(WAITERS):
+                claims.append(asyncio.create_task(client.lock("waiting").acquire()))
+                await asyncio.sleep(0.005)  # older libraries do not cope with a burst
+            await asyncio.sleep(4)  # each begins with a short request
+            own, server = time.process_time(), server_time()
+            await asyncio.sleep(WAITING_SECONDS)
+            own, server = time.process_time() - own, server_time() - server
+            assert (await client.request("GET", "/v1/locks/waiting"))["waiting"] == WAITERS
+            shares = f"client {own / WAITING_SECONDS:.2%}, server {server / WAITING_SECONDS:.2%}"
+            print(f"{WAITERS:,} waiting claims: {shares} of a core")
+            for claim in claims:
+                claim.cancel()
+            await asyncio.wait(claims)
+
+    asyncio.run(measure())
+
+
+def against(commit: str, program: str) -> None:
+    """Runs `waiting` in turns with this library and server, and with earlier ones."""
+
+    def shares(name: str, **variables: str) -> list[float]:
+        command = [sys.executable, __file__, "waiting"]
+        said = subprocess.check_output(command, env=os.environ | variables, text=True)
+        print(f"{name}: {said}", end="", flush=True)
+        client, server = map(float, re.findall(r"([\d.]+)%", said))
+        return [client, server, client + server]
+
+    here, new, old = Path(__file__).parent, [], []
+    with tempfile.TemporaryDirectory() as folder:
+        archive = subprocess.check_output(["git", "archive", commit, "src"], cwd=here)
+        subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+        for _ in range(WAITING_ROUNDS):
+            new.append(shares("this version", PYTHONPATH=f"{here}/src"))
+            old.append(shares(commit, PYTHONPATH=f"{folder}/src", TENURE=program))
+    for column, name in enumerate(("client", "server", "both")):
+        ratio = sum(row[column] for row in new) / sum(row[column] for row in old)
+        print(f"CPU time over {commit}, {name}: {ratio:.2f}")
+
+
+def main() -> None:
+    match sys.argv[1:]:
+        case ["against", commit, program]:
+            return against(commit, program)
+    files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(files[0], 2 * WAITERS), files[1]))
+    parts = {part.__name__: part for part in (cycles, idle, busy, waiting)}
     if unknown := set(sys.argv[1:]) - parts.keys():
         sys.exit(f"no benchmark {', '.join(unknown)}: there are {', '.join(parts)}")
     with tenure.testing.server() as address:
         for wanted in sys.argv[1:] or parts:
             parts[wanted](address)
+
+
+if __name__ == "__main__":
+    main()
