@@ -53,7 +53,8 @@ impl Site {
         fs::write(home.path().join("key"), &api_key).expect("there is room");
         let key_file = fs::File::open(home.path().join("key")).expect("it is there");
         let login = command(&format!("login {at}")).stdin(key_file).output();
-        assert!(login.expect("it runs").status.success());
+        let login = login.expect("it runs");
+        assert!(login.status.success(), "{login:?}");
         drop(server);
         let first_bytes = listen_without_tls([port, port + 1]);
         Self {
