@@ -34,7 +34,7 @@ def issuer_settings(release: Namespace, here: Path) -> str:
 def test_a_service_account_signs_in_by_the_guide_with_the_settings_of_the_chart() -> None:
     here = folder()
     ours = Namespace("issuers")
-    web = Namespace("web")
+    web = Namespace("pods")  # another test has the namespace web
     tenure = os.environ["TENURE"]
     config = here / "tenure.toml"
     general = f'data = "data"\nlisten = "{ADDRESS}"\nrequire_keys = true\n'
@@ -53,6 +53,7 @@ def test_a_service_account_signs_in_by_the_guide_with_the_settings_of_the_chart(
         until("the server is ready", lambda: status(f"https://{ADDRESS}/readyz") == 200)
         run("curl", "-k", "--noproxy", "*", f"https://{ADDRESS}/ca.crt", "-o", here / "ca.crt")
         [commands] = re.findall(r"## Kubernetes\n.*?```sh\n(.*?)```", GUIDE, re.DOTALL)
+        commands = commands.replace("namespace=web", "namespace=pods")
         as_root = f'tenure() {{ "$TENURE" "$@" --root {config}; }}\n'
         run("bash", "-ec", as_root + re.sub(r"https://\S+", ISSUER, commands))
 
@@ -61,7 +62,7 @@ def test_a_service_account_signs_in_by_the_guide_with_the_settings_of_the_chart(
         assert done.returncode == 0, done.stderr + (here / "log").read_text()
         run(*pod, "login", "--key-file", here / "key")
         shown = run(*client, f"TENURE_API_KEY=@{here}/key", tenure, "show", "web/1", "-o", "json")
-        assert "pods+system:serviceaccount:web:default" in shown, shown
+        assert "pods+system:serviceaccount:pods:default" in shown, shown
         for stranger in (pod_in(ours, "--audience=tenure"), pod_in(web)):
             refused = attempt(*stranger, "acquire", "web/2", "--ttl=1m")
             assert refused.returncode == 77, refused
