@@ -90,7 +90,9 @@ async fn restart_source_server(sim: Simulation, progress: MoveProgress) {
 /// The other founders are a majority, and must serve the zones.
 fn lose_founder(sim: &Simulation, progress: &MoveProgress) {
     let founders = sim.world().servers_of(progress.target);
-    if let Some(server) = sim.choose(&founders).filter(|_| founders.len() >= 3) {
+    // A level rises only when all members have it, and no operator removes this one.
+    let is_dispensable = founders.len() >= 3 && sim.world().level_stored_at == 0;
+    if let Some(server) = sim.choose(&founders).filter(|_| is_dispensable) {
         sim.world().stop_server_for_good(server);
         sim.world().marks.hit(Mark::FounderLost);
     }
