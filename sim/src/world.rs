@@ -476,6 +476,9 @@ impl World {
                 self.notify_link_state(peer, index, false);
             }
         }
+        self.checkers
+            .replay
+            .on_server_crashed(crate::server::node_id(index));
         self.trace_event(index, "crash");
     }
 

@@ -58,9 +58,15 @@ pub struct NotAppliedChecker {
     copies: BTreeMap<ReceivedRequest, u32>,
     by_tag: BTreeMap<Tag, ReceivedRequest>,
     applied: BTreeSet<ReceivedRequest>,
-    /// Claims without a key whose clients disconnected before the answer, with the last chosen slot
-    /// at that time.
-    disconnected: BTreeMap<Bytes, Slot>,
+    /// Claims without a key whose clients disconnected before the answer.
+    disconnected: BTreeMap<Bytes, Disconnection>,
+}
+
+#[derive(Debug)]
+struct Disconnection {
+    node: NodeId,
+    /// The last chosen slot at that time.
+    last: Slot,
 }
 
 impl NotAppliedChecker {
@@ -75,8 +81,9 @@ impl NotAppliedChecker {
 
     /// A server learned that a client disconnected, when `last` was the last chosen slot.
     pub fn on_disconnected(&mut self, tag: Tag, last: Slot) {
-        if let Some((_, _, RequestIdentity::Holder(holder))) = self.by_tag.remove(&tag) {
-            self.disconnected.insert(holder, last);
+        if let Some((node, _, RequestIdentity::Holder(holder))) = self.by_tag.remove(&tag) {
+            self.disconnected
+                .insert(holder, Disconnection { node, last });
         }
     }
 
@@ -87,7 +94,13 @@ impl NotAppliedChecker {
 
     /// The last chosen slot when the client of this claim disconnected, if it did.
     pub fn disconnect_slot(&self, holder: &Bytes) -> Option<Slot> {
-        self.disconnected.get(holder).copied()
+        self.disconnected.get(holder).map(|it| it.last)
+    }
+
+    /// Forgets the clients that have disconnected from this server after the slot `since`.
+    pub fn forget_disconnections(&mut self, node: NodeId, since: Slot) {
+        self.disconnected
+            .retain(|_, it| it.node != node || it.last <= since);
     }
 
     /// A server failed a request. If the failure promises that nothing was changed, checks that the

@@ -6,7 +6,7 @@ use crate::run::coverage::{Mark, Marks};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
-use tenure_core::base::ids::{Slot, ZoneId};
+use tenure_core::base::ids::{NodeId, Slot, ZoneId};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Event, Grant};
 use tenure_core::protocol::command::{Command, CommandId, RetryIdentity};
@@ -29,6 +29,16 @@ impl LogReplay {
     fn stamp_at(&self, slot: Slot) -> ClusterTime {
         let index = slot.get().saturating_sub(1) as usize;
         self.slots.get(index).map_or(self.stamp, |slot| slot.stamp)
+    }
+
+    /// Only a server's memory tells which of its clients got no answer. A grant that it has had no time to
+    /// release therefore lasts for its ttl.
+    pub fn on_server_crashed(&mut self, node: NodeId) {
+        let overdue = self
+            .slots
+            .partition_point(|it| self.stamp.since(it.stamp) > SOON);
+        self.not_applied
+            .forget_disconnections(node, Slot::new(overdue as u64));
     }
 
     /// Checks that nothing is left of claims without a key whose clients disconnected before the
