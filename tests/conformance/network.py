@@ -32,8 +32,6 @@ def _adjacent_ports() -> list[socket.socket]:
     while True:
         with contextlib.suppress(OSError, OverflowError), contextlib.ExitStack() as sockets:
             first = sockets.enter_context(socket.create_server(("127.0.0.1", 0)))
-            if first.getsockname()[1] % 3:
-                continue  # without a gap, clients would take two pairs for one server
             second = socket.create_server(("127.0.0.1", first.getsockname()[1] + 1))
             sockets.pop_all()
             return [first, second]
