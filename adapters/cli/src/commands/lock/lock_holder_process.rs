@@ -285,7 +285,7 @@ impl<'a> GuardedCommand<'a> {
                         }
                     }
                     GrantEvent::Jeopardy if credentials::has_sign_in_expired() => eprintln!("tenure: the sign-in has expired; the lock may be lost"),
-                    GrantEvent::Jeopardy => eprintln!("tenure: no server answers, or the servers refuse renewals; the lock may be lost"),
+                    GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
                     GrantEvent::Lost(loss) => return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await),
                 },
                 () = lease_clock::sleep_until(self.deadline.kill_at()) => break,
