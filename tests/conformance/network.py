@@ -27,12 +27,18 @@ def _write(sink: asyncio.StreamWriter, data: bytes) -> None:
         sink.write(data)
 
 
-def _adjacent_ports() -> list[socket.socket]:
-    """Two free ports in a row, since clients derive each port of a server from the other."""
+def _adjacent_ports(others: set[int]) -> list[socket.socket]:
+    """Two free ports in a row, since clients derive each port of a server from the other.
+
+    For the same reason, they do not adjoin the pairs that begin at `others`.
+    """
     while True:
         with contextlib.suppress(OSError, OverflowError), contextlib.ExitStack() as sockets:
             first = sockets.enter_context(socket.create_server(("127.0.0.1", 0)))
-            second = socket.create_server(("127.0.0.1", first.getsockname()[1] + 1))
+            port = first.getsockname()[1]
+            if others & {port - 2, port + 2}:
+                continue
+            second = socket.create_server(("127.0.0.1", port + 1))
             sockets.pop_all()
             return [first, second]
 
@@ -64,9 +70,11 @@ class Network:
         self._header = b""
         self._changed = asyncio.Event()
 
-    async def open(self, ports: list[int]) -> None:
+    async def open(self, ports: list[int], used: set[int]) -> None:
+        """`used` has the HTTP ports of the case's proxies, and gains the new ones."""
         for server, port in enumerate(ports):
-            http, native = _adjacent_ports()
+            http, native = _adjacent_ports(used)
+            used.add(http.getsockname()[1])
             self.http.append(await self._listen(http, server, port))
             self.native.append(await self._listen(native, server, port + 1))
 

@@ -182,6 +182,7 @@ class Scene:
         self.cluster = clusters.secure if tls else clusters.plain
         self.driver = driver
         self._networks: list[Network] = []
+        self._proxy_ports: set[int] = set()
         self._programs: list[Program] = []
         self._own = contextlib.ExitStack()
 
@@ -220,7 +221,7 @@ class Scene:
     async def network_to(self, ports: list[int]) -> Network:
         network = Network()
         self._networks.append(network)
-        await network.open(ports)
+        await network.open(ports, self._proxy_ports)
         return network
 
     async def advertise(self, network: Network) -> None:
