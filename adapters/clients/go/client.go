@@ -76,6 +76,9 @@ type Config struct {
 	// IgnoreEnv keeps the client from reading these variables and both files.
 	IgnoreEnv bool
 
+	// IgnoreIsolation lets the client use its cluster after tenuretest.Isolate.
+	IgnoreIsolation bool
+
 	// Holder is the name that others see as the holder of the client's locks.
 	// Default: the host and the process ID.
 	Holder string
@@ -119,6 +122,7 @@ func New(config Config) (*Client, error) {
 		return nil, errors.New("tenure: the patience must not be negative")
 	}
 	arguments := settings.Arguments{URLs: config.URLs, APIKey: config.APIKey, CA: config.CA, Zone: config.Zone, Proxy: config.Proxy, IgnoreEnv: config.IgnoreEnv}
+	arguments.IgnoreIsolation = config.IgnoreIsolation
 	if isOn := config.Discovery == On; config.Discovery != 0 {
 		arguments.Discovery = &isOn
 	}

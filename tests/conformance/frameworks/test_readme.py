@@ -13,7 +13,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-import tenure
+import tenure.testing
 
 README = Path(__file__).resolve().parents[3] / "adapters/clients/python/README.md"
 # It only ends a test that hangs.
@@ -67,6 +67,7 @@ signals.task_retry.connect(lambda **_: control.push("retries", "retry"), weak=Fa
 signals.task_success.connect(lambda **_: control.push("results", "success"), weak=False)
 """
 
+tenure.testing.isolate()
 client = tenure.Client()
 
 

@@ -22,7 +22,7 @@ import (
 	"time"
 
 	tenure "tenure.invalid/tenure.git/adapters/clients/go"
-	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/settings"
 )
 
 const (
@@ -35,16 +35,17 @@ const (
 type Server struct {
 	URL string // such as http://127.0.0.1:41230
 
-	dir     string
-	process *os.Process
-	exited  chan struct{}
+	dir        string
+	process    *os.Process
+	exited     chan struct{}
+	unregister func()
 }
 
-// Isolate keeps this process away from the cluster of your login or variables.
-// The requests of any client without Config.URLs then fail with the code
-// "forbidden", unless a variable gave it the URL of a running [Server].
-// Without Isolate, such a client logs a warning once a server was started.
-func Isolate() { transport.IsIsolated.Store(true) }
+// Isolate keeps this process and its later children away from real clusters.
+// A client of a running [Server] then ignores other variables and files. Every
+// other client without Config.IgnoreIsolation fails with the code "forbidden".
+// Without Isolate, a client of your login or variables only logs a warning.
+func Isolate() { settings.Isolate() }
 
 // NewClient starts a server, and returns a client of it. Both end with the test.
 func NewClient(t testing.TB) *tenure.Client {
@@ -89,7 +90,7 @@ func (s *Server) Client(t testing.TB) *tenure.Client {
 
 // Close kills the server, and removes its data.
 func (s *Server) Close() {
-	transport.TestServers.CompareAndDelete(strings.TrimPrefix(s.URL, "http://"), s)
+	s.unregister()
 	s.process.Kill()
 	<-s.exited
 	os.RemoveAll(s.dir)
@@ -105,7 +106,7 @@ func start(program string) (*Server, error) {
 		return nil, err
 	}
 	address := "127.0.0.1:" + strconv.Itoa(port)
-	s := &Server{URL: "http://" + address, dir: dir, exited: make(chan struct{})}
+	s := &Server{URL: "http://" + address, dir: dir, exited: make(chan struct{}), unregister: func() {}}
 	cmd := exec.Command(program, "serve", "--dev", "--port", strconv.Itoa(port), "--data", dir)
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TENURE_") })
 	var log bytes.Buffer
@@ -120,8 +121,7 @@ func start(program string) (*Server, error) {
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		if strings.Contains(lines.Text(), address) {
 			go io.Copy(io.Discard, stdout)
-			transport.TestServers.Store(address, s)
-			transport.HasTests.Store(true)
+			s.unregister = settings.AddTestServer(s.URL)
 			return s, nil
 		}
 	}

@@ -11,19 +11,25 @@ const REFUSAL = {
     outcome: "not_applied",
 } as const;
 
-/** What `tenure/testing` has started. It is global, since a test runner may load this module again. */
+/** With this prefix, `TENURE_CLIENT_FILE` names no file. That stops clients that know no isolation. */
+export const BLOCKED = "/blocked-in-isolated-tests/";
+
+const inherited = process.env["TENURE_TEST_SERVERS"]?.match(/\S+/g);
+
+/** What `tenure/testing` has started, also in a parent. It is global, since a test runner may load this module again. */
 export const tests = ((globalThis as Record<symbol, unknown>)[Symbol.for("tenure.tests")] ??= {
-    urls: new Set(),
-    isIsolated: false,
+    urls: new Set(inherited),
+    isIsolated: Boolean(inherited),
 }) as { urls: Set<string>; isIsolated: boolean };
 
-/** Warns or throws if a test is about to use the cluster that variables or files name. */
-export function checkIsolation({ hasAddressOption, urls, log }: Settings): void {
-    if (hasAddressOption || (tests.urls.size === 0 && !tests.isIsolated)) return;
+/** Warns or throws if a test is about to use another server than a test server. */
+export function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }: Settings): void {
+    if (ignoresIsolation || (!tests.isIsolated && (hasAddressOption || tests.urls.size === 0))) return;
     const other = urls.find((url) => !tests.urls.has(url.origin));
     if (!other) return;
-    const advice = "use server.client(), pass `urls`, or set TENURE_URLS to server.url before the client is made";
-    const detail = `a test's client is configured for ${other.origin}, not for a test server: ${advice}`;
-    if (!tests.isIsolated) return log.warnOnce(`${detail}. isolate() of tenure/testing makes this an error`);
+    const detail =
+        `a test's client is configured for ${other.origin}, not for a test server: use server.client(), or set ` +
+        "TENURE_URLS to server.url after isolate() and before the client is made. If this is intended, set ignoreIsolation";
+    if (!tests.isIsolated) return log.warnOnce(detail);
     throw new TenureError("forbidden", detail, { problem: { ...REFUSAL, detail } });
 }

@@ -1,15 +1,17 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { type AddressInfo, type Socket, createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { delimiter, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
+import { runInThisContext } from "node:vm";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
-import { tests } from "./isolation.js";
+import { BLOCKED, tests } from "./isolation.js";
 import type { ClientOptions } from "./settings/settings.js";
+import { clientFile } from "./settings/sources.js";
 
 const START_MS = 30_000;
 /** How often the server is started if its ports are in use. */
@@ -18,7 +20,7 @@ const STARTS = 10;
 const PORT_MAX = 65_000;
 
 export interface TestServerOptions {
-    /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`, else that of `tenure-bin`. */
+    /** The program `tenure`. Default: the variable `TENURE`, else that of `tenure-bin`, else the one in the `PATH`. */
     program?: string;
 }
 
@@ -49,16 +51,25 @@ export async function startServer({
 }
 
 /**
- * Keeps this process away from the cluster of your login or variables. The requests of any client without the option
- * `urls` or `endpoints` then fail with `forbidden`, unless a variable gave it the `url` of a running test server.
+ * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
+ * ignores other variables and files. Every other client without `ignoreIsolation` fails with `forbidden`.
  */
 export function isolate(): void {
     tests.isIsolated = true;
+    exportVariable("TENURE_CLIENT_FILE", BLOCKED + (clientFile(process.env) ?? ""));
+    exportServers();
+}
+
+function exportServers(): void {
+    if (tests.isIsolated) exportVariable("TENURE_TEST_SERVERS", [...tests.urls].join(" ") || "none");
+}
+
+/** Jest gives a test a copy of `process`, but children inherit from the original. */
+function exportVariable(name: string, value: string): void {
+    for (const { env } of [process, runInThisContext("process") as NodeJS.Process]) env[name] = value;
 }
 
 function installedProgram(): string {
-    const folders = process.env["PATH"]?.split(delimiter) ?? [];
-    if (folders.some((folder) => existsSync(join(folder, "tenure")))) return "tenure";
     // An ES bundle has no `__filename`.
     for (const base of [resolve("package.json"), ...(typeof __filename === "string" ? [resolve(__filename)] : [])]) {
         const load = createRequire(base);
@@ -116,6 +127,7 @@ class DevServer implements TestServer {
         const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
         tests.urls.add(this.url);
+        exportServers();
         if (child.pid !== undefined) endWithThisProcess(child, this.#folder);
         let log = "";
         child.stderr.setEncoding("utf8").on("data", (text: string) => (log = (log + text).slice(-4000)));
@@ -157,6 +169,7 @@ class DevServer implements TestServer {
     /** Ends the server and removes its data, without waiting. */
     kill(): void {
         if (running.delete(this)) tests.urls.delete(this.url);
+        exportServers();
         this.#child.kill("SIGKILL");
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }

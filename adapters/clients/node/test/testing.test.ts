@@ -26,17 +26,17 @@ function enterProject(t: TestContext): (name: string, text: string) => string {
     };
 }
 
-test("the variable goes before the PATH, and that before the packages", async (t) => {
+test("the variable goes before the packages, and those before the PATH", async (t) => {
     const add = enterProject(t);
     const saying = (word: string) => `#!/bin/sh\necho ${word} >&2`;
     await assert.rejects(startServer(), /cannot run tenure: .*tenure-bin/);
+    add("bin/tenure", saying("path"));
+    await assert.rejects(startServer(), /ended: path$/);
     add(`node_modules/tenure-bin-${process.platform}-${process.arch}/bin/tenure`, saying("platform"));
     await assert.rejects(startServer(), /ended: platform$/);
     const nested = JSON.stringify(add("nested", saying("package")));
     add("node_modules/tenure-bin/index.js", `exports.programPath = () => ${nested};`);
     await assert.rejects(startServer(), /ended: package$/);
-    add("bin/tenure", saying("path"));
-    await assert.rejects(startServer(), /ended: path$/);
     process.env["TENURE"] = "/none-such";
     await assert.rejects(startServer(), /cannot run \/none-such/);
 });
@@ -56,9 +56,38 @@ test("a client of the configured cluster warns beside a test server, and fails a
     console.log("silent");
     for (const name of ["a", "b"]) await global.locked(name);
     isolate();
-    for (const client of intended) await client.locked("a");
+    await intended[0].locked("a");
     await server.stop();
     await global.lock("a", { renew: false }).catch(({ code }) => console.log(code));`;
     assert.match(await runProgram(program), /^silent\n.*not for a test server.*\nforbidden\n$/);
     assert.equal(await cluster.client().locked("a"), null);
+});
+
+test("after `isolate`, only deliberate clients reach the cluster, also in workers and children", async () => {
+    await using cluster = await startServer();
+    await cluster.client().request("PUT", "/v1/zones/prod");
+    await cluster.client({ zone: "prod" }).request("POST", "locks/a");
+    const program = `
+    import { spawnSync } from "node:child_process";
+    import { once } from "node:events";
+    import { Worker } from "node:worker_threads";
+    import { isolate, startServer } from "tenure/testing";
+    const probe = \`(async () => {
+        const { Client } = await import("${import.meta.resolve("tenure")}");
+        const urls = "${cluster.url}";
+        const results = [{}, { urls }, { urls, ignoreIsolation: true }].map((options) =>
+            new Client(options).locked("a").then((held) => (held ? "real" : "test"), ({ code }) => code));
+        (await import("node:fs")).writeSync(1, (await Promise.all(results)) + " ");
+    })()\`;
+    Object.assign(process.env, { TENURE_URLS: "${cluster.url}", TENURE_ZONE: "prod" });
+    isolate();
+    await once(new Worker(probe, { eval: true }), "exit");
+    process.env.TENURE_URLS = (await startServer()).url;
+    spawnSync(process.execPath, ["-e", probe], { stdio: "inherit" });
+    process.env.TENURE_API_KEY = "tnr_" + "a".repeat(40);
+    await eval(probe);
+    delete process.env.TENURE_API_KEY;
+    console.log(String(spawnSync(process.env.TENURE || "tenure", ["ls"]).stderr));`;
+    const expected = /^forbidden,forbidden,real test,forbidden,real test,forbidden,unauthenticated .*isolated/;
+    assert.match(await runProgram(program), expected);
 });

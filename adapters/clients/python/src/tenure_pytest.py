@@ -1,39 +1,47 @@
-"""The pytest plugin, with the fixture `tenure_server`.
+"""The pytest plugin, with the fixture `tenure_server`. It does nothing in a suite without that.
 
 pytest loads it before any conftest.py, where gevent may still have to patch `ssl`. So it is outside
 the package `tenure`, and imports that late.
 """
 
-from collections.abc import Iterator
+import warnings
+from collections.abc import Generator, Iterator
+from typing import Any
 
 import pytest
 
-
-def _redirecting_server() -> Iterator[str]:
-    from tenure.testing import server
-
-    with server(redirect=True) as url:
-        yield url
+_is_isolated_late = False
 
 
 @pytest.fixture
-def tenure_server(_tenure_session_server: str) -> Iterator[str]:
-    """The URL of an empty server for this test. All clients that were not given `urls` use it.
+def tenure_server(_tenure_isolation: None) -> Iterator[str]:
+    """The URL of an empty server, which all clients use during this test."""
+    from tenure.testing import server
 
-    During the rest of the run, those clients use another temporary server.
-    """
-    yield from _redirecting_server()
+    with server() as url:
+        yield url
 
 
 @pytest.fixture(scope="session")
-def _tenure_session_server() -> Iterator[str]:
-    """Serves fixtures of a wider scope, other tests, and threads that outlive their test."""
-    yield from _redirecting_server()
+def _tenure_isolation() -> None:
+    """Tells the fixture above from a project's own of that name."""
+    _isolate()
+    if _is_isolated_late:
+        risk = "imports, and runs of other test files, can reach your real cluster"
+        warnings.warn(f"{risk}: call tenure.testing.isolate() in conftest.py", stacklevel=1)
 
 
-@pytest.fixture(scope="session", autouse=True)
-def _tenure_early_start(request: pytest.FixtureRequest) -> None:
-    """Starts the session's server before the project's fixtures, if any test needs it."""
-    name = "_tenure_session_server"
-    if any(name in getattr(item, "fixturenames", ()) for item in request.session.items):
-        request.getfixturevalue(name)
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report() -> Generator[None, Any, None]:
+    """Sees also the tests that the command line does not select."""
+    nodes = (yield).get_result().result
+    if any("_tenure_isolation" in getattr(node, "fixturenames", ()) for node in nodes):
+        _isolate()
+
+
+def _isolate() -> None:
+    from tenure._cluster.redirection import is_isolated, isolate
+
+    global _is_isolated_late
+    _is_isolated_late |= not is_isolated()
+    isolate()

@@ -49,7 +49,7 @@ func readLogin() (*source, error) {
 }
 
 func readMachineFile() (*source, error) {
-	path := env("TENURE_CLIENT_FILE")
+	path := clientFile()
 	return readFile(cmp.Or(path, machineFile), path != "")
 }
 

@@ -20,6 +20,7 @@ type Arguments struct {
 	Discovery        *bool
 	Proxy            string
 	IgnoreEnv        bool
+	IgnoreIsolation  bool
 }
 
 // Settings are what all sources say together.
@@ -31,7 +32,8 @@ type Settings struct {
 	Discovery bool
 	Warnings  []string
 
-	HasURLsArgument bool // the program has given the addresses, and not a variable or file
+	ignoresIsolation bool
+	hasURLsArgument  bool // the program has given the addresses, and not a variable or file
 
 	Proxy             *Proxy // or nil
 	IgnoresHTTPSProxy bool   // that variable is set, and no source has the setting
@@ -69,7 +71,7 @@ func merge(arguments Arguments) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Settings{APIKey: func() Key { return "" }, HasURLsArgument: sources[0].urls != nil}
+	s := &Settings{APIKey: func() Key { return "" }, hasURLsArgument: sources[0].urls != nil, ignoresIsolation: arguments.IgnoreIsolation}
 	var keySource, proxySource *source
 	var discovery *bool
 	for _, from := range sources {
@@ -177,6 +179,10 @@ func readSources(arguments Arguments) ([]*source, error) {
 	environment, err := readEnvironment(urls == nil)
 	if err != nil {
 		return nil, err
+	}
+	// The real cluster's zone and credentials would fail at a test server.
+	if all := slices.Concat(urls, environment.addresses()); IsIsolated() && len(all) > 0 && firstRealAddress(all) == "" {
+		return append(sources, &source{urls: all}), nil
 	}
 	login, err := readLogin()
 	if err != nil {

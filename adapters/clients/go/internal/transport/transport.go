@@ -47,7 +47,7 @@ type Transport struct {
 	hasNoCluster bool // none is configured
 	zone         zone
 
-	hasURLsArgument bool
+	strayAddress func() string
 
 	proxy             *settings.Proxy // or nil
 	ignoresHTTPSProxy bool
@@ -124,7 +124,7 @@ func New(s *settings.Settings, options Options) (*Transport, error) {
 	t.withdrawals.turn, t.withdrawals.open = make(chan struct{}, 1), make(chan struct{}, withdrawalsAtOnce)
 	t.turns, t.renewalTurns = newTurns(maxTurns), newTurns(maxTurns)
 	t.owner, t.members = &learned{t: t, isPreferred: true}, &learned{t: t}
-	t.discovery, t.hasNoCluster, t.hasURLsArgument = s.Discovery, s.IsDefault, s.HasURLsArgument
+	t.discovery, t.hasNoCluster, t.strayAddress = s.Discovery, s.IsDefault, s.StrayAddress
 	t.proxy, t.ignoresHTTPSProxy = s.Proxy, s.IgnoresHTTPSProxy
 	t.memberList.Store(&memberList{Version: "0"})
 	t.zone.name, t.zone.doubtfulFile = s.Zone, s.DoubtfulZoneFile

@@ -1,8 +1,10 @@
 import type { Settings } from "./settings/settings.js";
-/** What `tenure/testing` has started. It is global, since a test runner may load this module again. */
+/** With this prefix, `TENURE_CLIENT_FILE` names no file. That stops clients that know no isolation. */
+export declare const BLOCKED = "/blocked-in-isolated-tests/";
+/** What `tenure/testing` has started, also in a parent. It is global, since a test runner may load this module again. */
 export declare const tests: {
     urls: Set<string>;
     isIsolated: boolean;
 };
-/** Warns or throws if a test is about to use the cluster that variables or files name. */
-export declare function checkIsolation({ hasAddressOption, urls, log }: Settings): void;
+/** Warns or throws if a test is about to use another server than a test server. */
+export declare function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }: Settings): void;

@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.tests = void 0;
+exports.tests = exports.BLOCKED = void 0;
 exports.checkIsolation = checkIsolation;
 const errors_js_1 = require("./errors.js");
 /** With a server's form of a refusal, the client does not try to withdraw the claim. */
@@ -12,21 +12,24 @@ const REFUSAL = {
     retryable: false,
     outcome: "not_applied",
 };
-/** What `tenure/testing` has started. It is global, since a test runner may load this module again. */
+/** With this prefix, `TENURE_CLIENT_FILE` names no file. That stops clients that know no isolation. */
+exports.BLOCKED = "/blocked-in-isolated-tests/";
+const inherited = process.env["TENURE_TEST_SERVERS"]?.match(/\S+/g);
+/** What `tenure/testing` has started, also in a parent. It is global, since a test runner may load this module again. */
 exports.tests = (globalThis[Symbol.for("tenure.tests")] ??= {
-    urls: new Set(),
-    isIsolated: false,
+    urls: new Set(inherited),
+    isIsolated: Boolean(inherited),
 });
-/** Warns or throws if a test is about to use the cluster that variables or files name. */
-function checkIsolation({ hasAddressOption, urls, log }) {
-    if (hasAddressOption || (exports.tests.urls.size === 0 && !exports.tests.isIsolated))
+/** Warns or throws if a test is about to use another server than a test server. */
+function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }) {
+    if (ignoresIsolation || (!exports.tests.isIsolated && (hasAddressOption || exports.tests.urls.size === 0)))
         return;
     const other = urls.find((url) => !exports.tests.urls.has(url.origin));
     if (!other)
         return;
-    const advice = "use server.client(), pass `urls`, or set TENURE_URLS to server.url before the client is made";
-    const detail = `a test's client is configured for ${other.origin}, not for a test server: ${advice}`;
+    const detail = `a test's client is configured for ${other.origin}, not for a test server: use server.client(), or set ` +
+        "TENURE_URLS to server.url after isolate() and before the client is made. If this is intended, set ignoreIsolation";
     if (!exports.tests.isIsolated)
-        return log.warnOnce(`${detail}. isolate() of tenure/testing makes this an error`);
+        return log.warnOnce(detail);
     throw new errors_js_1.TenureError("forbidden", detail, { problem: { ...REFUSAL, detail } });
 }

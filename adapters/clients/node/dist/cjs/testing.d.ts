@@ -2,7 +2,7 @@
 import { Client } from "./client.js";
 import type { ClientOptions } from "./settings/settings.js";
 export interface TestServerOptions {
-    /** The program `tenure`. Default: the variable `TENURE`, else the one in the `PATH`, else that of `tenure-bin`. */
+    /** The program `tenure`. Default: the variable `TENURE`, else that of `tenure-bin`, else the one in the `PATH`. */
     program?: string;
 }
 /** A temporary server on loopback. It keeps no process alive, and ends when the process does, even by a signal. */
@@ -17,7 +17,7 @@ export interface TestServer extends AsyncDisposable {
 /** Starts `tenure serve --dev` on a free port, with empty data, and waits until it is ready. */
 export declare function startServer({ program, }?: TestServerOptions): Promise<TestServer>;
 /**
- * Keeps this process away from the cluster of your login or variables. The requests of any client without the option
- * `urls` or `endpoints` then fail with `forbidden`, unless a variable gave it the `url` of a running test server.
+ * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
+ * ignores other variables and files. Every other client without `ignoreIsolation` fails with `forbidden`.
  */
 export declare function isolate(): void;

@@ -10,9 +10,11 @@ const node_module_1 = require("node:module");
 const node_net_1 = require("node:net");
 const node_os_1 = require("node:os");
 const node_path_1 = require("node:path");
+const node_vm_1 = require("node:vm");
 const abort_js_1 = require("./abort.js");
 const client_js_1 = require("./client.js");
 const isolation_js_1 = require("./isolation.js");
+const sources_js_1 = require("./settings/sources.js");
 const START_MS = 30_000;
 /** How often the server is started if its ports are in use. */
 const STARTS = 10;
@@ -34,16 +36,24 @@ async function startServer({ program = process.env["TENURE"] || installedProgram
     }
 }
 /**
- * Keeps this process away from the cluster of your login or variables. The requests of any client without the option
- * `urls` or `endpoints` then fail with `forbidden`, unless a variable gave it the `url` of a running test server.
+ * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
+ * ignores other variables and files. Every other client without `ignoreIsolation` fails with `forbidden`.
  */
 function isolate() {
     isolation_js_1.tests.isIsolated = true;
+    exportVariable("TENURE_CLIENT_FILE", isolation_js_1.BLOCKED + ((0, sources_js_1.clientFile)(process.env) ?? ""));
+    exportServers();
+}
+function exportServers() {
+    if (isolation_js_1.tests.isIsolated)
+        exportVariable("TENURE_TEST_SERVERS", [...isolation_js_1.tests.urls].join(" ") || "none");
+}
+/** Jest gives a test a copy of `process`, but children inherit from the original. */
+function exportVariable(name, value) {
+    for (const { env } of [process, (0, node_vm_1.runInThisContext)("process")])
+        env[name] = value;
 }
 function installedProgram() {
-    const folders = process.env["PATH"]?.split(node_path_1.delimiter) ?? [];
-    if (folders.some((folder) => (0, node_fs_1.existsSync)((0, node_path_1.join)(folder, "tenure"))))
-        return "tenure";
     // An ES bundle has no `__filename`.
     for (const base of [(0, node_path_1.resolve)("package.json"), ...(typeof __filename === "string" ? [(0, node_path_1.resolve)(__filename)] : [])]) {
         const load = (0, node_module_1.createRequire)(base);
@@ -99,6 +109,7 @@ class DevServer {
         const child = (this.#child = (0, node_child_process_1.spawn)(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
         isolation_js_1.tests.urls.add(this.url);
+        exportServers();
         if (child.pid !== undefined)
             endWithThisProcess(child, this.#folder);
         let log = "";
@@ -139,6 +150,7 @@ class DevServer {
     kill() {
         if (running.delete(this))
             isolation_js_1.tests.urls.delete(this.url);
+        exportServers();
         this.#child.kill("SIGKILL");
         (0, node_fs_1.rmSync)(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }

@@ -7,19 +7,21 @@ const REFUSAL = {
     retryable: false,
     outcome: "not_applied",
 };
+export const BLOCKED = "/blocked-in-isolated-tests/";
+const inherited = process.env["TENURE_TEST_SERVERS"]?.match(/\S+/g);
 export const tests = (globalThis[Symbol.for("tenure.tests")] ??= {
-    urls: new Set(),
-    isIsolated: false,
+    urls: new Set(inherited),
+    isIsolated: Boolean(inherited),
 });
-export function checkIsolation({ hasAddressOption, urls, log }) {
-    if (hasAddressOption || (tests.urls.size === 0 && !tests.isIsolated))
+export function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }) {
+    if (ignoresIsolation || (!tests.isIsolated && (hasAddressOption || tests.urls.size === 0)))
         return;
     const other = urls.find((url) => !tests.urls.has(url.origin));
     if (!other)
         return;
-    const advice = "use server.client(), pass `urls`, or set TENURE_URLS to server.url before the client is made";
-    const detail = `a test's client is configured for ${other.origin}, not for a test server: ${advice}`;
+    const detail = `a test's client is configured for ${other.origin}, not for a test server: use server.client(), or set ` +
+        "TENURE_URLS to server.url after isolate() and before the client is made. If this is intended, set ignoreIsolation";
     if (!tests.isIsolated)
-        return log.warnOnce(`${detail}. isolate() of tenure/testing makes this an error`);
+        return log.warnOnce(detail);
     throw new TenureError("forbidden", detail, { problem: { ...REFUSAL, detail } });
 }

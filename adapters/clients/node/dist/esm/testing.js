@@ -1,13 +1,15 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { delimiter, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
+import { runInThisContext } from "node:vm";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
-import { tests } from "./isolation.js";
+import { BLOCKED, tests } from "./isolation.js";
+import { clientFile } from "./settings/sources.js";
 const START_MS = 30_000;
 const STARTS = 10;
 const PORT_MAX = 65_000;
@@ -27,11 +29,18 @@ export async function startServer({ program = process.env["TENURE"] || installed
 }
 export function isolate() {
     tests.isIsolated = true;
+    exportVariable("TENURE_CLIENT_FILE", BLOCKED + (clientFile(process.env) ?? ""));
+    exportServers();
+}
+function exportServers() {
+    if (tests.isIsolated)
+        exportVariable("TENURE_TEST_SERVERS", [...tests.urls].join(" ") || "none");
+}
+function exportVariable(name, value) {
+    for (const { env } of [process, runInThisContext("process")])
+        env[name] = value;
 }
 function installedProgram() {
-    const folders = process.env["PATH"]?.split(delimiter) ?? [];
-    if (folders.some((folder) => existsSync(join(folder, "tenure"))))
-        return "tenure";
     for (const base of [resolve("package.json"), ...(typeof __filename === "string" ? [resolve(__filename)] : [])]) {
         const load = createRequire(base);
         const launcher = fileOf("tenure-bin", load);
@@ -83,6 +92,7 @@ class DevServer {
         const child = (this.#child = spawn(program, words, { env, stdio: ["ignore", "pipe", "pipe"] }));
         running.add(this);
         tests.urls.add(this.url);
+        exportServers();
         if (child.pid !== undefined)
             endWithThisProcess(child, this.#folder);
         let log = "";
@@ -121,6 +131,7 @@ class DevServer {
     kill() {
         if (running.delete(this))
             tests.urls.delete(this.url);
+        exportServers();
         this.#child.kill("SIGKILL");
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
     }

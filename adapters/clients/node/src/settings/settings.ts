@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { tests } from "../isolation.js";
 import { Log, type Logger } from "../log.js";
 import { type Duration, timeoutMillis } from "../time.js";
 import { type Address, addressesOf } from "./address.js";
@@ -31,6 +32,8 @@ export interface ClientOptions {
     logger?: Logger;
     /** The W3C trace context of requests, or a function that returns the caller's current one. */
     traceparent?: string | (() => string | undefined);
+    /** Lets the client use its cluster after `isolate()` of `tenure/testing`. */
+    ignoreIsolation?: boolean;
 }
 
 /** The options of a client, checked and completed. */
@@ -40,6 +43,7 @@ export interface Settings {
     isConfigured: boolean;
     /** Whether the program has given them, and not a variable or file. */
     hasAddressOption: boolean;
+    ignoresIsolation: boolean;
     apiKey: Replaceable;
     ca: Replaceable;
     zone: string | undefined;
@@ -56,7 +60,8 @@ export interface Settings {
 }
 
 const DEVELOPMENT: Source = { urls: "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620" };
-const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent".split(" ");
+const OPTIONS =
+    "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent ignoreIsolation".split(" ");
 
 /** Without `env`, neither variables nor files count. */
 export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null): Settings {
@@ -65,12 +70,15 @@ export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null
     const { holder, patience, traceparent } = options;
     const log = new Log(options.logger);
     const sources = env ? sourcesOf(sourceOf(options), env, log) : [sourceOf(options)];
+    const { urls, endpoints } = sources.find(hasAddresses) ?? DEVELOPMENT;
+    const given = String(urls ?? endpoints);
+    // The real cluster's zone and credentials would fail at a test server.
+    if (env && tests.isIsolated && tests.urls.has(given)) return settingsOf({ ...options, urls: given }, null);
     const sourceWith = (name: keyof Source) => sources.find((source) => source[name] !== undefined) ?? {};
     const keySource = sourceWith("apiKey");
     const apiKey = apiKeyOf(keySource.apiKey, keySource.file);
     const ca = caOf(options.ca || bare(env?.["TENURE_CA"]));
 
-    const { urls, endpoints } = sources.find(hasAddresses) ?? DEVELOPMENT;
     const prefersTls = ca() !== undefined || isKeyForTls(apiKey());
     const addresses = addressesOf(urls ?? endpoints, { isNative: urls === undefined, prefersTls });
     if (addresses.length === 0) throw new TypeError(`${urls === undefined ? "endpoints" : "urls"} names no server`);
@@ -87,6 +95,7 @@ export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null
         urls: addresses,
         isConfigured: sources.some(hasAddresses),
         hasAddressOption: hasAddresses(sourceOf(options)),
+        ignoresIsolation: options.ignoreIsolation === true,
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,

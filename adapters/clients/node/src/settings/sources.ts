@@ -2,6 +2,7 @@
 import { statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
+import { BLOCKED } from "../isolation.js";
 import type { Log } from "../log.js";
 import { type Address, addressesOf } from "./address.js";
 import { apiKeyOf, authorityIn } from "./credentials.js";
@@ -36,7 +37,7 @@ export function lists(source: Source, address: Address): boolean {
 /** The sources that count, the most important first. */
 export function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Source[] {
     const sources = [given, variables(env)];
-    const named = bare(env["TENURE_CLIENT_FILE"]);
+    const named = clientFile(env);
     const files: Source[] = [];
     const hasZone = () =>
         [...sources, ...files.filter((file) => !isOfOtherCluster(file, sources))].some(
@@ -62,6 +63,11 @@ export function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Sour
     const unused = given.zone === "" && sources.find(({ zone }) => zone)?.zone;
     if (unused) log.warnOnce(`the empty option zone means the zone default, not ${unused}: name a zone, or omit it`);
     return sources;
+}
+
+/** The user's value of `TENURE_CLIENT_FILE`. */
+export function clientFile(env: NodeJS.ProcessEnv): string | undefined {
+    return bare(env["TENURE_CLIENT_FILE"]?.replace(BLOCKED, ""));
 }
 
 function addressesInUse(sources: Source[]): Address[] {

@@ -13,7 +13,9 @@ from ._cluster.servers import Servers
 from ._grants import ClaimSpec
 from ._modes import Mode, short_name
 from ._names import Name, Pairs, lock_name
+from ._settings.isolation import real_variable
 from ._settings.sources import Settings
+from ._settings.text import variable
 from ._time import Duration, millis, seconds, timeout_seconds
 
 ForLock = TypeVar("ForLock")
@@ -46,6 +48,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         holder: str | None = None,
         patience: Duration = "30s",
         traceparent: Callable[[], str | None] | None = None,
+        ignore_isolation: bool = False,
     ) -> None:
         """Connects at the first request.
 
@@ -55,13 +58,15 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         These and `zone` default to `TENURE_` variables and `client.toml`.
         `holder` names this client for people. A request fails after `patience` without an answer.
         `traceparent` is called for each request, and returns the value of that header.
+        With `ignore_isolation`, the client keeps its cluster after `tenure.testing.isolate()`.
         """
         lasts = timeout_seconds("patience", patience)
         if not lasts:
             raise ValueError("patience must be more than 0")
         if traceparent is not None and not callable(traceparent):
             raise TypeError("traceparent must be a function that returns the header's value")
-        settings = Settings(urls, api_key, ca, zone, discovery, proxy)
+        read = real_variable if ignore_isolation else variable
+        settings = Settings(urls, api_key, ca, zone, discovery, proxy, read)
         self._own_servers = Servers(settings, lasts, traceparent)
         self._own_servers.holder = holder
 

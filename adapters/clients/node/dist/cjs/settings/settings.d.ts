@@ -27,6 +27,8 @@ export interface ClientOptions {
     logger?: Logger;
     /** The W3C trace context of requests, or a function that returns the caller's current one. */
     traceparent?: string | (() => string | undefined);
+    /** Lets the client use its cluster after `isolate()` of `tenure/testing`. */
+    ignoreIsolation?: boolean;
 }
 /** The options of a client, checked and completed. */
 export interface Settings {
@@ -35,6 +37,7 @@ export interface Settings {
     isConfigured: boolean;
     /** Whether the program has given them, and not a variable or file. */
     hasAddressOption: boolean;
+    ignoresIsolation: boolean;
     apiKey: Replaceable;
     ca: Replaceable;
     zone: string | undefined;

@@ -2,6 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.settingsOf = settingsOf;
 const node_os_1 = require("node:os");
+const isolation_js_1 = require("../isolation.js");
 const log_js_1 = require("../log.js");
 const time_js_1 = require("../time.js");
 const address_js_1 = require("./address.js");
@@ -10,7 +11,7 @@ const proxy_js_1 = require("./proxy.js");
 const sources_js_1 = require("./sources.js");
 const text_js_1 = require("./text.js");
 const DEVELOPMENT = { urls: "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620" };
-const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent".split(" ");
+const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent ignoreIsolation".split(" ");
 /** Without `env`, neither variables nor files count. */
 function settingsOf(options, env) {
     const misspelt = Object.keys(options).find((name) => !OPTIONS.includes(name));
@@ -19,11 +20,15 @@ function settingsOf(options, env) {
     const { holder, patience, traceparent } = options;
     const log = new log_js_1.Log(options.logger);
     const sources = env ? (0, sources_js_1.sourcesOf)(sourceOf(options), env, log) : [sourceOf(options)];
+    const { urls, endpoints } = sources.find(sources_js_1.hasAddresses) ?? DEVELOPMENT;
+    const given = String(urls ?? endpoints);
+    // The real cluster's zone and credentials would fail at a test server.
+    if (env && isolation_js_1.tests.isIsolated && isolation_js_1.tests.urls.has(given))
+        return settingsOf({ ...options, urls: given }, null);
     const sourceWith = (name) => sources.find((source) => source[name] !== undefined) ?? {};
     const keySource = sourceWith("apiKey");
     const apiKey = (0, credentials_js_1.apiKeyOf)(keySource.apiKey, keySource.file);
     const ca = (0, credentials_js_1.caOf)(options.ca || (0, text_js_1.bare)(env?.["TENURE_CA"]));
-    const { urls, endpoints } = sources.find(sources_js_1.hasAddresses) ?? DEVELOPMENT;
     const prefersTls = ca() !== undefined || (0, credentials_js_1.isKeyForTls)(apiKey());
     const addresses = (0, address_js_1.addressesOf)(urls ?? endpoints, { isNative: urls === undefined, prefersTls });
     if (addresses.length === 0)
@@ -41,6 +46,7 @@ function settingsOf(options, env) {
         urls: addresses,
         isConfigured: sources.some(sources_js_1.hasAddresses),
         hasAddressOption: (0, sources_js_1.hasAddresses)(sourceOf(options)),
+        ignoresIsolation: options.ignoreIsolation === true,
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,

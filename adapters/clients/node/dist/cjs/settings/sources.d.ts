@@ -19,4 +19,6 @@ export declare function hasAddresses({ urls, endpoints }: Source): boolean;
 export declare function lists(source: Source, address: Address): boolean;
 /** The sources that count, the most important first. */
 export declare function sourcesOf(given: Source, env: NodeJS.ProcessEnv, log: Log): Source[];
+/** The user's value of `TENURE_CLIENT_FILE`. */
+export declare function clientFile(env: NodeJS.ProcessEnv): string | undefined;
 export declare function switchOf(name: string, value: TomlValue | undefined): boolean | undefined;

@@ -4,11 +4,13 @@ exports.UNTRUSTED_FILE = exports.MACHINE_FILE = void 0;
 exports.hasAddresses = hasAddresses;
 exports.lists = lists;
 exports.sourcesOf = sourcesOf;
+exports.clientFile = clientFile;
 exports.switchOf = switchOf;
 // The places that settings come from: the variables, the login, and the machine's file.
 const node_fs_1 = require("node:fs");
 const node_os_1 = require("node:os");
 const node_path_1 = require("node:path");
+const isolation_js_1 = require("../isolation.js");
 const address_js_1 = require("./address.js");
 const credentials_js_1 = require("./credentials.js");
 const text_js_1 = require("./text.js");
@@ -26,7 +28,7 @@ function lists(source, address) {
 /** The sources that count, the most important first. */
 function sourcesOf(given, env, log) {
     const sources = [given, variables(env)];
-    const named = (0, text_js_1.bare)(env["TENURE_CLIENT_FILE"]);
+    const named = clientFile(env);
     const files = [];
     const hasZone = () => [...sources, ...files.filter((file) => !isOfOtherCluster(file, sources))].some(({ zone }) => zone !== undefined);
     for (const place of [login(env), { file: named ?? exports.MACHINE_FILE, isNamed: named !== undefined }]) {
@@ -53,6 +55,10 @@ function sourcesOf(given, env, log) {
     if (unused)
         log.warnOnce(`the empty option zone means the zone default, not ${unused}: name a zone, or omit it`);
     return sources;
+}
+/** The user's value of `TENURE_CLIENT_FILE`. */
+function clientFile(env) {
+    return (0, text_js_1.bare)(env["TENURE_CLIENT_FILE"]?.replace(isolation_js_1.BLOCKED, ""));
 }
 function addressesInUse(sources) {
     return addressesIn(sources.find(hasAddresses) ?? {});

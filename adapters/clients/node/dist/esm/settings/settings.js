@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { tests } from "../isolation.js";
 import { Log } from "../log.js";
 import { timeoutMillis } from "../time.js";
 import { addressesOf } from "./address.js";
@@ -7,7 +8,7 @@ import { couldUseHttpsProxy, proxyChoiceOf } from "./proxy.js";
 import { hasAddresses, lists, sourcesOf, switchOf } from "./sources.js";
 import { bare } from "./text.js";
 const DEVELOPMENT = { urls: "127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620" };
-const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent".split(" ");
+const OPTIONS = "endpoints urls apiKey ca zone discovery proxy holder patience logger traceparent ignoreIsolation".split(" ");
 export function settingsOf(options, env) {
     const misspelt = Object.keys(options).find((name) => !OPTIONS.includes(name));
     if (misspelt)
@@ -15,11 +16,14 @@ export function settingsOf(options, env) {
     const { holder, patience, traceparent } = options;
     const log = new Log(options.logger);
     const sources = env ? sourcesOf(sourceOf(options), env, log) : [sourceOf(options)];
+    const { urls, endpoints } = sources.find(hasAddresses) ?? DEVELOPMENT;
+    const given = String(urls ?? endpoints);
+    if (env && tests.isIsolated && tests.urls.has(given))
+        return settingsOf({ ...options, urls: given }, null);
     const sourceWith = (name) => sources.find((source) => source[name] !== undefined) ?? {};
     const keySource = sourceWith("apiKey");
     const apiKey = apiKeyOf(keySource.apiKey, keySource.file);
     const ca = caOf(options.ca || bare(env?.["TENURE_CA"]));
-    const { urls, endpoints } = sources.find(hasAddresses) ?? DEVELOPMENT;
     const prefersTls = ca() !== undefined || isKeyForTls(apiKey());
     const addresses = addressesOf(urls ?? endpoints, { isNative: urls === undefined, prefersTls });
     if (addresses.length === 0)
@@ -37,6 +41,7 @@ export function settingsOf(options, env) {
         urls: addresses,
         isConfigured: sources.some(hasAddresses),
         hasAddressOption: hasAddresses(sourceOf(options)),
+        ignoresIsolation: options.ignoreIsolation === true,
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,

@@ -1,6 +1,7 @@
 import { statSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join, resolve } from "node:path";
+import { BLOCKED } from "../isolation.js";
 import { addressesOf } from "./address.js";
 import { apiKeyOf, authorityIn } from "./credentials.js";
 import { bare, readText, withoutKeys } from "./text.js";
@@ -16,7 +17,7 @@ export function lists(source, address) {
 }
 export function sourcesOf(given, env, log) {
     const sources = [given, variables(env)];
-    const named = bare(env["TENURE_CLIENT_FILE"]);
+    const named = clientFile(env);
     const files = [];
     const hasZone = () => [...sources, ...files.filter((file) => !isOfOtherCluster(file, sources))].some(({ zone }) => zone !== undefined);
     for (const place of [login(env), { file: named ?? MACHINE_FILE, isNamed: named !== undefined }]) {
@@ -42,6 +43,9 @@ export function sourcesOf(given, env, log) {
     if (unused)
         log.warnOnce(`the empty option zone means the zone default, not ${unused}: name a zone, or omit it`);
     return sources;
+}
+export function clientFile(env) {
+    return bare(env["TENURE_CLIENT_FILE"]?.replace(BLOCKED, ""));
 }
 function addressesInUse(sources) {
     return addressesIn(sources.find(hasAddresses) ?? {});

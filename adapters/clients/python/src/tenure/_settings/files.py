@@ -10,6 +10,7 @@ from pathlib import Path
 from .._steps import log_once
 from .addresses import Address, AddressList
 from .credentials import ApiKey
+from .isolation import client_file
 from .text import bare, read_file, variable
 
 MACHINE_FILE = Path("/etc/tenure/client.toml")
@@ -107,7 +108,7 @@ def settings_files(is_needed: Callable[[], bool]) -> Iterator[SettingsFile]:
             f"this account may not enter {base}, so a zone or an address in {login} is ignored: "
             "set HOME and XDG_CONFIG_HOME to folders of its own"
         )
-    named = variable("TENURE_CLIENT_FILE")
+    named = client_file()
     path = Path(os.path.expanduser(named)) if named else MACHINE_FILE
     if sys.platform == "win32" and not named and os.path.exists(path):
         cure = "name a file that you trust in TENURE_CLIENT_FILE"

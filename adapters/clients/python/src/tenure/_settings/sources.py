@@ -1,15 +1,16 @@
 """Takes each setting from the first source that has it: arguments, variables, files."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
 from .._steps import log_once
 from .._transport.tls import Trust, tls_context
 from .addresses import Address, AddressList, is_loopback, split
 from .credentials import ApiKey, Ca, authority_of
 from .files import SettingsFile, settings_files, switch
+from .isolation import inherited_servers, real_variable
 from .proxies import Proxy, ProxySetting, could_use_https_proxy
-from .text import bare, variable
+from .text import bare
 
 _DEV_SERVERS = AddressList("127.0.0.1:7600,127.0.0.1:7610,127.0.0.1:7620")
 
@@ -25,12 +26,13 @@ class Settings:
         zone: str | None,
         discovery: bool | None,
         proxy: str | None,
+        variable: Callable[[str], str | None],
     ) -> None:
-        self.has_urls_argument, self.zone_argument = urls is not None, bare(zone or "")
-        self._addresses = _addresses_in_variables() if urls is None else AddressList(urls)
+        self.has_urls_argument, self.ignores_isolation = urls is not None, variable is real_variable
+        self._addresses = _addresses_in_variables(variable) if urls is None else AddressList(urls)
         api_key = api_key or variable("TENURE_API_KEY")
         self.api_key = ApiKey(api_key) if api_key else None
-        self.zone = self.zone_argument or variable("TENURE_ZONE")
+        self.zone = bare(zone or "") or variable("TENURE_ZONE")
         if discovery is None:
             discovery = switch("TENURE_DISCOVERY", variable("TENURE_DISCOVERY"))
         self._discovery = discovery
@@ -53,7 +55,7 @@ class Settings:
         for address in self.addresses:
             if self.foreign_zone_file and not _is_foreign(self.foreign_zone_file, address):
                 self.foreign_zone_file = None
-            if ca and not split(address.url).is_tls:
+            if ca and not split(address.url).is_tls and address.url not in inherited_servers():
                 raise ValueError(f"{address.url!r} has no TLS, but a `ca` is given: write https://")
         self.ca = Ca(ca) if ca else None
         if not ca and any(split(address.url).is_tls for address in self.addresses):
@@ -124,7 +126,7 @@ def _is_foreign(file: SettingsFile, address: Address) -> bool:
     return is_loopback(split(address.url).host) and not file.lists(address)
 
 
-def _addresses_in_variables() -> AddressList | None:
+def _addresses_in_variables(variable: Callable[[str], str | None]) -> AddressList | None:
     if urls := variable("TENURE_URLS"):
         return AddressList(urls)
     endpoints = variable("TENURE_ENDPOINTS")

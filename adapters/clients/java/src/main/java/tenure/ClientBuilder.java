@@ -82,6 +82,11 @@ public final class ClientBuilder {
         return this;
     }
 
+    /** Lets the client use its cluster in a JVM that {@code @TenureTest} has isolated. */
+    public ClientBuilder ignoreIsolation() {
+        return set("ignore_isolation", true);
+    }
+
     /** Sets the name that others see as the holder of locks. Default: the host and the process ID. */
     public ClientBuilder holder(String name) {
         holder = Objects.requireNonNull(name);

@@ -4,56 +4,87 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.lang.reflect.Field;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.RepeatedTest;
-import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.io.TempDir;
 import tenure.errors.TenureException;
-import tenure.internal.base.Log;
-import tenure.internal.base.Threads;
-import tenure.internal.base.Time;
-import tenure.internal.cluster.Request;
-import tenure.internal.cluster.Transport;
+import tenure.internal.settings.Isolation;
 import tenure.internal.settings.Settings;
+import tenure.internal.testing.DevServer;
+import tenure.testing.TenureTest;
 import tenure.testing.TestServer;
 
+@TenureTest
 class TestServerTest {
-    @RegisterExtension static final TestServer SHARED = new TestServer();
-    @RegisterExtension final TestServer server = new TestServer();
+    private static final LockOptions KEPT = ServerFixture.LONG.withoutRenewal();
+    private static DevServer cluster;
+
+    @BeforeAll
+    static void isIsolatedBeforeAll(@TempDir Path folder) throws Exception {
+        cluster = DevServer.start(folder);
+        assertIsolated();
+    }
+
+    @AfterAll
+    static void isIsolatedAfterAll() throws Exception {
+        try {
+            assertIsolated();
+        } finally {
+            cluster.close();
+            Field flag = Isolation.class.getDeclaredField("isIsolated"); // the other classes share this JVM
+            flag.setAccessible(true);
+            flag.set(null, false);
+        }
+    }
+
+    private static void assertIsolated() throws InterruptedException {
+        ClientBuilder builder = ServerFixture.builder(cluster.port());
+        try (Client stray = builder.build(); Client deliberate = builder.ignoreIsolation().build()) {
+            assertEquals("forbidden", assertThrows(TenureException.class, () -> stray.tryLock("a", KEPT)).code());
+            deliberate.tryLock("a", KEPT).orElseThrow().close();
+        }
+    }
 
     @Test
-    void locks() throws Exception {
+    void locks(TestServer server) throws Exception {
         try (HeldLock lock = server.client().lock("deploy/prod")) {
             assertTrue(lock.isHeld());
         }
     }
 
     @RepeatedTest(2)
-    void onlyAStaticServerKeepsItsLocks(RepetitionInfo run) throws InterruptedException {
-        LockOptions kept = ServerFixture.LONG.withoutRenewal();
-        assertTrue(server.client().tryLock("a", kept).isPresent());
-        assertEquals(run.getCurrentRepetition() == 1, SHARED.client().tryLock("a", kept).isPresent());
+    void eachTestHasAnEmptyServer(TestServer server) throws InterruptedException {
+        assertTrue(server.client().tryLock("a", KEPT).isPresent());
+    }
+
+    @Nested
+    class Shared {
+        @BeforeAll
+        static void seed(TestServer server) throws InterruptedException {
+            server.client().tryLock("a", KEPT).orElseThrow();
+        }
+
+        @RepeatedTest(2)
+        void theServerOfTheClassKeepsItsLocks(TestServer server) throws InterruptedException {
+            assertTrue(server.client().tryLock("a", KEPT).isEmpty());
+        }
     }
 
     @Test
-    void aClientWhoseAddressIsFromTheEnvironmentFails() {
-        Map<String, String> variables =
-            Map.of("TENURE_URLS", SHARED.url(), "XDG_CONFIG_HOME", "/nonexistent", "TENURE_CLIENT_FILE", "/dev/null");
-        Threads threads = new Threads();
-        Settings settings = Settings.load(Map.of(), Optional.of(variables));
-        Transport transport = new Transport(settings, 30 * Time.SECOND, threads, new Log(threads));
-        Request request = Request.raw(Request.Kind.READ, "GET", "/v1/me");
-        assertEquals("forbidden", assertThrows(TenureException.class, () -> transport.send(request)).code());
-        transport.close();
-    }
-
-    @Test
-    void aServerThatIsNotRegisteredHasNoClient() {
-        assertThrows(IllegalStateException.class, new TestServer()::client);
+    void variablesApplyOnlyToOtherServers(TestServer server) {
+        Optional<Map<String, String>> variables = Optional.of(Map.of("TENURE_ZONE", "prod",
+            "XDG_CONFIG_HOME", "/nonexistent", "TENURE_CLIENT_FILE", "/blocked-in-isolated-tests//dev/null"));
+        assertEquals(Optional.empty(), Settings.load(Map.of("urls", List.of(server.url())), variables).zone());
+        assertEquals(Optional.of("prod"), Settings.load(Map.of(), variables).zone());
     }
 
     @Test

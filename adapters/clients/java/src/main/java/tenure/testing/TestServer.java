@@ -1,82 +1,74 @@
 package tenure.testing;
 
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
-import org.junit.jupiter.api.extension.AfterAllCallback;
-import org.junit.jupiter.api.extension.AfterEachCallback;
-import org.junit.jupiter.api.extension.BeforeAllCallback;
-import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.ParameterContext;
+import org.junit.jupiter.api.extension.ParameterResolver;
 import tenure.Client;
-import tenure.internal.cluster.Isolation;
+import tenure.internal.settings.Isolation;
 import tenure.internal.testing.DevServer;
 
 /**
- * Runs an empty server for each test, in a field with {@code @RegisterExtension}. If the field is static, the tests of
- * the class share one server. The program is the one that {@code TENURE} names, or {@code tenure} in the {@code PATH}.
- *
- * <p>While it runs, a client whose builder got no address fails with {@code forbidden}, so that no test reaches the
- * cluster of your login.
+ * An empty server for one test of a {@link TenureTest}. If {@code @BeforeAll} or the constructor takes it, the tests of
+ * the class share it. The program is the one that {@code TENURE} names, or {@code tenure} in the {@code PATH}.
  */
-public final class TestServer implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback {
+public final class TestServer {
     private final List<Client> clients = new CopyOnWriteArrayList<>();
-    private volatile DevServer server;
-    /** The test or class that has started the server. */
-    private String owner;
+    private final DevServer server;
 
-    /** Creates the extension. JUnit starts its server. */
-    public TestServer() { }
-
-    /** Returns the address for {@link tenure.ClientBuilder#urls}. */
-    public String url() {
-        if (server == null) {
-            throw new IllegalStateException("the server is not running: annotate its field with @RegisterExtension, "
-                + "and use it in a test or in @BeforeEach");
+    private TestServer() {
+        try {
+            server = DevServer.start(Path.of(System.getProperty("java.io.tmpdir")));
+        } catch (IOException cause) {
+            throw new UncheckedIOException(cause);
         }
+        Isolation.addServer(url());
+    }
+
+    /** Returns the address for {@link tenure.ClientBuilder#urls}. Such a client ignores variables and files. */
+    public String url() {
         return "http://127.0.0.1:" + server.port();
     }
 
     /**
-     * Returns a new client, which ignores variables and files, and is closed with the server. A lock that is still
-     * renewed then delays {@link Client#close} by up to 4 s.
+     * Returns a new client, which is closed with the server. A lock that is still renewed then delays
+     * {@link Client#close} by up to 4 s.
      */
     public Client client() {
-        Client client = Client.builder().ignoreEnvironment().urls(url()).build();
+        Client client = Client.builder().urls(url()).build();
         clients.add(client);
         return client;
     }
 
-    @Override
-    public void beforeAll(ExtensionContext context) throws IOException {
-        beforeEach(context);
-    }
-
-    @Override
-    public synchronized void beforeEach(ExtensionContext context) throws IOException {
-        if (server == null) {
-            server = DevServer.start(Path.of(System.getProperty("java.io.tmpdir")));
-            owner = context.getUniqueId();
-            Isolation.begin();
-        }
-    }
-
-    @Override
-    public synchronized void afterEach(ExtensionContext context) throws IOException {
-        if (server != null && context.getUniqueId().equals(owner)) {
-            DevServer ending = server;
-            server = null;
-            try (ending) {
-                Isolation.end();
-                clients.forEach(Client::close);
-                clients.clear();
+    /** JUnit closes it by the first interface, or from version 5.13 by the second. */
+    private record Running(TestServer test) implements ExtensionContext.Store.CloseableResource, AutoCloseable {
+        @Override
+        public void close() throws IOException {
+            try (test.server) {
+                test.clients.forEach(Client::close);
+                Isolation.removeServer(test.url());
             }
         }
     }
 
-    @Override
-    public void afterAll(ExtensionContext context) throws IOException {
-        afterEach(context);
+    static final class Resolver implements ParameterResolver {
+        Resolver() {
+            Isolation.begin();
+        }
+
+        @Override
+        public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
+            return parameter.getParameter().getType() == TestServer.class;
+        }
+
+        @Override
+        public TestServer resolveParameter(ParameterContext parameter, ExtensionContext context) {
+            return context.getStore(ExtensionContext.Namespace.GLOBAL)
+                .getOrComputeIfAbsent(Running.class, key -> new Running(new TestServer()), Running.class).test();
+        }
     }
 }

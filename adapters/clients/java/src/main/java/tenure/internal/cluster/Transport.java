@@ -15,6 +15,7 @@ import tenure.internal.base.Time;
 import tenure.internal.http.Message;
 import tenure.internal.http.Network;
 import tenure.internal.http.Trust;
+import tenure.internal.settings.Isolation;
 import tenure.internal.settings.Settings;
 
 /** What all requests of a client share. */

@@ -16,7 +16,7 @@ public final class Settings {
     private final List<String> warnings = new ArrayList<>();
     private List<Address> addresses = List.of();
     private boolean hasDefaultAddresses;
-    private boolean hasAddressOption;
+    private boolean ignoresIsolation;
     private Source keySource;
     private Supplier<ApiKey> apiKey = () -> ApiKey.NONE;
     private Optional<String> ca = Optional.empty();
@@ -32,7 +32,7 @@ public final class Settings {
 
     private Settings() { }
 
-    /** The options have the keys of a file, and "ca". Without an environment, no file is read either. */
+    /** The options have the keys of a file, "ca" and "ignore_isolation". Without an environment, no file is read. */
     public static Settings load(Map<String, ?> options, Optional<Map<String, String>> environment) {
         return load(options, environment, new Machine(MACHINE_FILE, System.getProperty("os.name", "")));
     }
@@ -42,9 +42,10 @@ public final class Settings {
             Settings settings = new Settings();
             Source given = Source.ofOptions(options);
             settings.add(given);
-            settings.hasAddressOption = !settings.addresses.isEmpty();
+            settings.ignoresIsolation = options.containsKey("ignore_isolation");
             settings.addZone(given);
-            environment.ifPresent(variables -> settings.addEnvironmentAndFiles(variables, machine));
+            environment.filter(variables -> !Isolation.areTestServers(settings.addresses))
+                .ifPresent(variables -> settings.addEnvironmentAndFiles(variables, machine));
             settings.completeAddresses();
             settings.proxy = settings.proxySource.flatMap(it -> it.proxy(environment.orElseGet(System::getenv)));
             settings.hasHttpsProxy = environment.flatMap(ForwardProxy::httpsProxy).isPresent();
@@ -62,9 +63,8 @@ public final class Settings {
         return hasDefaultAddresses;
     }
 
-    /** Whether the program has given the addresses, and not a variable or file. */
-    public boolean hasAddressOption() {
-        return hasAddressOption;
+    public boolean ignoresIsolation() {
+        return ignoresIsolation;
     }
 
     public ApiKey apiKey() {

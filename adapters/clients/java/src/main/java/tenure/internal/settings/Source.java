@@ -33,7 +33,8 @@ final class Source {
     static Source ofEnvironment(Map<String, String> environment) {
         UnaryOperator<String> variable = key -> "TENURE_" + key.toUpperCase(Locale.ROOT);
         Map<String, String> values = Stream.concat(FILE_KEYS.stream(), Stream.of("ca", "client_file"))
-            .collect(Collectors.toMap(key -> key, key -> environment.getOrDefault(variable.apply(key), "")));
+            .collect(Collectors.toMap(key -> key,
+                key -> environment.getOrDefault(variable.apply(key), "").replace(Isolation.BLOCKED, "")));
         return new Source(values, variable, null);
     }
 
