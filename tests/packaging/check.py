@@ -143,6 +143,10 @@ def test_a_build_uses_and_publishes_its_profile() -> None:
     release.check_profile()
 
 
+def test_the_static_build_for_arm_needs_no_helpers_of_gcc() -> None:
+    release.check_atomics()
+
+
 def test_the_training_needs_the_llvm_of_the_compiler() -> None:
     release.check_wrong_llvm()
 

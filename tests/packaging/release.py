@@ -108,7 +108,7 @@ def check_program_packages() -> None:
     run("diff", "-r", packages, pack_program(mac))
     for name in ("tenure-bin", "tenure-bin-darwin-arm64"):
         manifest = run("tar", "-xOf", packages / f"{name}-{VERSION}.tgz", "package/package.json")
-        assert not re.search("scripts|dependencies", manifest, re.IGNORECASE)
+        assert not re.search('scripts|dependencies|"os"|"cpu"', manifest, re.IGNORECASE)
         assert ("tenure" in json.loads(manifest)["bin"]) == (name == "tenure-bin")
     [file] = packages.glob("*.whl")
     with zipfile.ZipFile(file) as wheel:
@@ -116,7 +116,7 @@ def check_program_packages() -> None:
 
 
 def check_launcher() -> None:
-    modules = folder() / "a project/node_modules"
+    modules = folder() / "Zoë's project/os=linux/node_modules"
     modules.mkdir(parents=True)
     packages = pack_program(build_on_a_mac("one"))
     run("tar", "-xf", packages / f"tenure-bin-{VERSION}.tgz", cwd=modules)
@@ -127,6 +127,23 @@ def check_launcher() -> None:
     assert done.returncode == 127 and f"{name}-{VERSION}.tgz" in done.stderr, done
     run("install", "-D", "/bin/sh", modules / name / "bin/tenure")
     assert run(command, "-c", "cat; echo $PPID", input="parent ") == f"parent {os.getpid()}\n"
+    run("install", "/usr/bin/env", modules / name / "bin/tenure")
+    odd = {"a.b": "it's\n$HOME `x` \\ \udcff", "TF_VAR_a-b": "", "IFS": "x", "_0": "é", "PWD": "/x"}
+    variables = odd | {"PATH": os.environ["PATH"], "NODE_OPTIONS": "--none-such"}
+    passed = subprocess.check_output([command], env=variables)
+    assert passed == subprocess.check_output(["env"], env=variables), passed
+    run("sed", "-i", "s/env -S/env --none-such/", modules / "package/launch.js")  # as in BusyBox
+    assert os.fsencode(f"a.b={odd['a.b']}\n") in subprocess.check_output([command], env=variables)
+
+
+def check_atomics() -> None:
+    for cpu in ("aarch64", "x86_64"):
+        sysroot = folder()
+        (sysroot / f"lib/rustlib/{cpu}-unknown-linux-musl/lib").mkdir(parents=True)
+        rustc = f"[ $1 = -vV ] && echo host: {GNU} || echo {sysroot}"
+        variables = with_stand_ins(rustc=rustc, cargo='echo "flags: $CFLAGS"; [ $1 = tree ]')
+        done = subprocess.run("adapters/packaging/build", capture_output=True, env=variables)
+        assert (b"-mno-outline-atomics" in done.stdout) == (cpu == "aarch64"), done
 
 
 def check_wrong_llvm() -> None:

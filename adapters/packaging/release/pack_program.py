@@ -84,11 +84,11 @@ def write_wheel(out: Path, platform: Platform, program: bytes, licenses: Files) 
             wheel.writestr(entry, content, zipfile.ZIP_DEFLATED)
 
 
-def write_npm_package(out: Path, name: str, files: Files, **fields: list[str]) -> None:
-    # Commands must differ: when npm 10 skips another platform's package, it deletes its command.
+def write_npm_package(out: Path, name: str, files: Files) -> None:
+    # With `os` and `cpu`, a package would have to be optional, and so be installed in production.
     command = name.replace("-bin", "")
     manifest = {"name": name, "version": VERSION, "description": SUMMARY, "private": True}
-    manifest |= {"license": PROJECT["license"], "bin": {command: "bin/tenure"}, **fields}
+    manifest |= {"license": PROJECT["license"], "bin": {command: "bin/tenure"}}
     files = files | {"package.json": json.dumps(manifest, indent=2).encode()}
     with (
         gzip.GzipFile(out / f"{name}-{VERSION}.tgz", "wb", compresslevel=6, mtime=0) as compressed,
@@ -122,9 +122,9 @@ def main() -> None:
         write_wheel(args.out, platform, files["tenure"], licenses)
         name = f"tenure-bin-{platform.os}-{platform.cpu}"
         native = licenses | {"bin/tenure": files["tenure"]}
-        write_npm_package(args.out, name, native, os=[platform.os], cpu=[platform.cpu])
+        write_npm_package(args.out, name, native)
     launcher = {file.name: file.read_bytes() for file in sorted(HERE.parents[2].glob("LICENSE-*"))}
-    launcher["index.js"] = (HERE / "npm/index.js").read_bytes()
+    launcher |= {name: (HERE / "npm" / name).read_bytes() for name in ("index.js", "launch.js")}
     launcher["bin/tenure"] = (HERE / "npm/tenure").read_bytes()
     write_npm_package(args.out, "tenure-bin", launcher)
     packages = sorted(args.out.iterdir())

@@ -1,4 +1,6 @@
-import tenure
+import tenure.testing
+
+tenure.testing.isolate()
 
 
 def test_takes_a_lock(tenure_server: str) -> None:
