@@ -115,7 +115,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             raise ValueError("claims with permits, limits or `any` are never re-entrant")
         if shared and mode is not None:
             raise ValueError("give either `shared` or `mode`")
-        is_list = isinstance(name, Sequence) and not isinstance(name, str | bytes | bytearray)
+        is_list = not isinstance(name, (str, bytes, bytearray)) and isinstance(name, Sequence)
         modes = _modes(name if is_list else [name], "shared" if shared else mode)
         own = _queueing(priority, tolerates) | {"limits": _names.pairs("limits", limits)}
         own["owner"] = owner

@@ -26,10 +26,11 @@ def path(text: str) -> str:
 
 def lock_name(name: Name) -> str:
     """A lock's name as the servers read it."""
-    if isinstance(name, bytes | bytearray):  # such as the data of an item
-        name = name.decode()
-    if not isinstance(name, str | Mapping):
-        raise TypeError(f"the name of a lock must be text or a mapping, not {name!r}")
+    if not isinstance(name, str):
+        if isinstance(name, bytes | bytearray):  # such as the data of an item
+            name = name.decode()
+        elif not isinstance(name, Mapping):
+            raise TypeError(f"the name of a lock must be text or a mapping, not {name!r}")
     if not name:
         raise ValueError("the name of a lock must not be empty")
     if not isinstance(name, str):

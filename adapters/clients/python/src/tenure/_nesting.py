@@ -74,7 +74,7 @@ def enclosing(spec: ClaimSpec, wait: float, caller: object, place: Place | None)
         if spec.reentrant and has_mode and not outer.permits and len(common) == len(spec.names):
             return lock
         outers.append((entry, common))
-    if wait and spec.token is None and (blocked := _blocked(spec, outers)):
+    if outers and wait and spec.token is None and (blocked := _blocked(spec, outers)):
         _report(spec, wait, blocked, outers)
     return None
 

@@ -90,6 +90,10 @@ class Send:
     bypasses_pool: bool = False
     """The new connection does not replace the idle ones."""
 
+    def expects_no_body(self) -> bool:
+        """Whether its method needs no headers that describe an empty body."""
+        return self.method in ("GET", "DELETE")
+
     def may_reuse(self, answered: float) -> bool:
         """Whether a connection that brought its last answer at this time is likely to work."""
         return answered > max(self.failed_at, now() - IDLE_MAX)

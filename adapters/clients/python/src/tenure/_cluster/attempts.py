@@ -8,7 +8,7 @@ import math
 from dataclasses import dataclass
 
 from .._errors import refusal
-from .._settings.addresses import Address
+from .._settings.addresses import Address, split
 from .._steps import Exchange, Failed, Receive, Response, Send, Signal, Sleep, Spawner, Steps
 from .._time import now
 from .hosts import Server, at_either_port
@@ -41,12 +41,10 @@ class Attempts:
 
     def __init__(self, servers: Servers, request: Request, spawner: Spawner) -> None:
         self._servers, self._request, self._spawner = servers, request, spawner
+        self._began = began = now()
         # For a wait it is the first failure, so that a pause of the process leaves time to retry.
-        self._patient_since = now() + request.poll if request.waits_until is None else math.inf
-        self._time_for_all = min(servers.patience, request.ends - now())
-        # An older server is silent while a claim waits. If it hangs, time must be left for another.
-        share = (min(request.ends, request.waits_until or math.inf) - now()) / 3
-        self._old_wait = min(max(share, FIRST_TIMEOUT), TIMEOUT_MAX)
+        self._patient_since = began + request.poll if request.waits_until is None else math.inf
+        self._time_for_all = min(servers.patience, request.ends - began)
         # The factor of the first timeout.
         self._growth = 1
         self._traceparent = servers.trace()
@@ -66,10 +64,12 @@ class Attempts:
         """Waits for a turn, if the next attempt needs one. Returns false if the time ends first."""
         if self._turn or self._is_waiting:
             return True
-        request, began, excused = self._request, now(), self._excused
-        is_urgent = self._has_failed or bool(request.token) or request.is_harmless_if_late()
-        patient_since = self._patient_since
         self._turn = turn = self._spawner.new_signal()
+        request = self._request
+        is_urgent = self._has_failed or bool(request.token) or request.is_harmless_if_late()
+        if self._turns.take(turn, is_urgent):
+            return True
+        began, excused, patient_since = now(), self._excused, self._patient_since
         while not self._turns.take(turn, is_urgent):
             self._patient_since = min(self._patient_since, began)
             if self.left() <= 0:
@@ -108,9 +108,10 @@ class Attempts:
 
     def _full_timeout(self) -> float:
         # A silent server must leave time for another, and a slow network must cost no attempt.
-        share = self._time_for_all / 3 if self._servers.has_choice() else math.inf
-        first = max(min(self._request.timeout, share), 2 * self._servers.round_trip)
-        return min(self._growth * first, TIMEOUT_MAX)
+        first, share = self._request.timeout, self._time_for_all / 3
+        if share < first and self._servers.has_choice():
+            first = share
+        return min(self._growth * max(first, 2 * self._servers.round_trip), TIMEOUT_MAX)
 
     def index(self) -> str:
         """The value of `Sent-After`."""
@@ -142,11 +143,16 @@ class Attempts:
 
     def make(self, server: Server, index: str) -> Steps[Answer]:
         """Makes one attempt."""
+        address = server.host.address
+        if not address.fallback:
+            return self._at_port(server, address.url, index)
         return at_either_port(
             server, self._spawner, self.timeout(), lambda url: self._at_port(server, url, index)
         )
 
     def _at_port(self, server: Server, url: str, index: str) -> Steps[Answer]:
+        if not split(url).is_tls:
+            return self._counted(server, url, index)
         attempt = functools.partial(self._counted, server, url, index)
         return with_trust(self._servers.settings, self._spawner, server, url, self.timeout, attempt)
 
@@ -204,8 +210,10 @@ class Attempts:
         if request.waits_until is not None:
             last = max(began, request.waits_until) + timeout
             if is_old:
-                is_last = request.waits_until <= began + self._old_wait
-                end = last if is_last else began + self._old_wait
+                # Such a server is silent while a claim waits. If it hangs, another must get time.
+                share = (min(request.ends, request.waits_until) - self._began) / 3
+                end = began + min(max(share, FIRST_TIMEOUT), TIMEOUT_MAX)
+                end = last if request.waits_until <= end else end
             end = min(end, last)
         return min(end, request.ends)
 
@@ -288,7 +296,7 @@ class Attempts:
     def _send(self, server: Server, url: str, index: str, timeout: float, is_old: bool) -> Send:
         servers, request = self._servers, self._request
         target = request.target(servers.root, is_old)
-        is_brief = not self._is_waiting and self._turns.are_scarce()
+        is_brief = request.poll and not self._is_waiting and self._turns.are_scarce()
         body = request.body(is_old, min(self._pace.poll(), _SCARCE_POLL if is_brief else math.inf))
         self._sent_key = key = key_for(servers.settings, server.host)
         trust = trust_for(servers.settings, server.host, url, key)

@@ -3,7 +3,6 @@
 This is "Send a request" of docs/internals/retries.md.
 """
 
-import contextlib
 import random
 
 from .._errors import TenureError, Unavailable, refusal
@@ -25,8 +24,10 @@ _IGNORED_PROXY = "HTTPS_PROXY is set, but ignored: to use it, set TENURE_PROXY=e
 def ask(servers: Servers, request: Request, spawner: Spawner) -> Steps[Answer]:
     """Returns a successful answer, or raises the server's refusal or `Unavailable`."""
     attempts = Attempts(servers, request, spawner)
-    with contextlib.closing(attempts):
+    try:
         return (yield from _Rounds(servers, request, spawner, attempts).run())
+    finally:
+        attempts.close()
 
 
 def refresh_members(servers: Servers, spawner: Spawner) -> None:
@@ -68,9 +69,7 @@ class _Rounds:
                 break
             if may_use_learned:
                 learned, may_use_learned = attempts.learned_server(), False
-            server = (
-                waits_at or learned or next(iter(self._untried() or self._servers.configured()))
-            )
+            server = waits_at or learned or (self._untried() or self._servers.configured())[0]
             began = now()
             try:
                 if not server.ip:
@@ -104,7 +103,8 @@ class _Rounds:
         raise self._unavailable("not asked" if has_turn else "earlier requests still await answers")
 
     def _untried(self) -> list[Server]:
-        return [server for server in self._servers.configured() if server not in self._round]
+        servers = self._servers.configured()
+        return [each for each in servers if each not in self._round] if self._round else servers
 
     def _on_healthy_wait(self, answer: Answer) -> None:
         self._attempts.note_healthy_wait(answer)

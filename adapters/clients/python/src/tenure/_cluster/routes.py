@@ -1,5 +1,7 @@
 """The addresses of requests. Names travel in the query, because a proxy may rewrite a path."""
 
+import functools
+
 from .._errors import TenureError
 from .._names import segment
 
@@ -15,15 +17,16 @@ class Route:
         self.template = template
         self.names = names
         self._escaped = list(map(segment, names))
+        self._path = template.replace("{}", "-")
+        self._query = [f"name={name}" for name in self._escaped]
 
     def __str__(self) -> str:
         return self.template.format(*self._escaped)
 
     def target(self, root: str, parameters: list[str], is_for_old_server: bool) -> str:
         """The path and the query. Servers before version 0.4 take names only in the path."""
-        path = str(self) if is_for_old_server else self.template.replace("{}", "-")
-        names = [] if is_for_old_server else [f"name={name}" for name in self._escaped]
-        query = "&".join(names + parameters)
+        path = str(self) if is_for_old_server else self._path
+        query = "&".join(parameters if is_for_old_server else self._query + parameters)
         return f"{root}{path}?{query}" if query else root + path
 
     def check_answer(self, lock: str | None) -> None:
@@ -37,6 +40,7 @@ class Route:
             )
 
 
+@functools.lru_cache(maxsize=256)
 def lock_route(name: str, verb: str = "") -> Route:
     """The route of a lock, for a result of `lock_name`. A `verb` begins with a colon."""
     return Route("/locks/{}" + verb, name)

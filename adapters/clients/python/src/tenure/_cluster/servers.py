@@ -63,14 +63,17 @@ class Servers:
 
     def turns(self, spawner: Spawner, is_renewal: bool) -> Turns:
         """Each runtime has its own, since a forked child or a later loop could not end others."""
-        if spawner not in self._turns:
-            self._turns.setdefault(spawner, {False: Turns(REQUESTS_MAX), True: Turns(RENEWALS_MAX)})
-        return self._turns[spawner][is_renewal]
+        if not (turns := self._turns.get(spawner)):
+            new = {False: Turns(REQUESTS_MAX), True: Turns(RENEWALS_MAX)}
+            turns = self._turns.setdefault(spawner, new)
+        return turns[is_renewal]
 
     def configured(self) -> list[Server]:
         """The servers from the settings: the preferred one first, and the last to fail last."""
         found = [server for host in self.hosts for server in host.servers]
-        return sorted(found, key=lambda server: (server is not self._preferred, server.failed))
+        if len(found) > 1:
+            found.sort(key=lambda server: (server is not self._preferred, server.failed))
+        return found
 
     def learned(self, is_raw: bool, has_failed: bool) -> Server | None:
         """A server that has passed its check, if the next attempt of a request should go there."""

@@ -25,7 +25,8 @@ class Turns:
         is_free = len(self._taken) < self._count and not self._urgent and not self._others
         if is_free or not can_wait_for_others():
             self._taken.add(turn)
-        elif turn not in self._taken:
+            return True
+        if turn not in self._taken:
             (self._urgent if is_urgent else self._others)[turn] = None
             self._admit()
         return turn in self._taken

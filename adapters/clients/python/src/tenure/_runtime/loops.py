@@ -25,7 +25,7 @@ from .._steps import (
     log_unfinished,
 )
 from .._time import now
-from .._transport.sessions import Sessions
+from .._transport.sessions import Exchange, Sessions
 from .timer import Timer
 
 _STILL_RENEWED = (
@@ -99,12 +99,13 @@ class Loop:
 
     async def _perform(self, step: Step, closing: asyncio.Future[None] | None) -> object:
         if isinstance(step, Join):
-            await _first_of([step.signal.future], step.seconds)
+            await self._first_of([step.signal.future], step.seconds)
             return None
         if not isinstance(step, Send):
-            task = step.exchange.task if isinstance(step, Receive) else None
+            exchange = step.exchange if isinstance(step, Receive) else None
+            task = exchange.task if exchange else None
             woken = step.signal.future if isinstance(step, Sleep) and step.signal else None
-            await _first_of([each for each in (task, woken, closing) if each], step.seconds)
+            await self._first_of([*filter(None, (task, woken, closing))], step.seconds, exchange)
         if closing and closing.done():
             raise Cancelled
         if isinstance(step, Send):
@@ -116,6 +117,28 @@ class Loop:
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
+
+    async def _first_of(
+        self, futures: list[asyncio.Future[Any]], seconds: float, exchange: Exchange | None = None
+    ) -> None:
+        """Like `asyncio.wait`, which costs more, and learns later of an exchange's outcome."""
+        woken = self.loop.create_future()
+
+        def wake(_: object = None) -> None:
+            if not woken.done():
+                woken.set_result(None)
+
+        timer = self.loop.call_later(max(seconds, 0), wake)
+        for future in futures:
+            future.add_done_callback(wake)
+        if exchange:
+            exchange.on_outcome = wake
+        try:
+            await woken
+        finally:
+            timer.cancel()
+            for future in futures:
+                future.remove_done_callback(wake)
 
     async def _open_sessions(self) -> AsyncGenerator[Sessions, None]:
         """A generator, because `asyncio.run` closes those that are left when its loop ends."""
@@ -232,10 +255,3 @@ class Loops:
                     self._all.pop(loop, None)
             self._all[running] = Loop(running, self)
         return self._all[running]
-
-
-async def _first_of(futures: list[asyncio.Future[Any]], seconds: float) -> None:
-    if futures:
-        await asyncio.wait(futures, timeout=max(seconds, 0), return_when=asyncio.FIRST_COMPLETED)
-    else:
-        await asyncio.sleep(seconds)

@@ -20,13 +20,13 @@ class Url:
     port: int
     path: str
 
-    @property
+    @functools.cached_property
     def host_and_port(self) -> str:
         """`HOST:PORT` in ASCII."""
         host = self.host if self.host.isascii() else self.host.encode("idna").decode()
         return f"{bracketed(host)}:{self.port}"
 
-    @property
+    @functools.cached_property
     def host_header(self) -> str:
         """The value of the header `Host`."""
         is_usual = self.port == (_HTTPS_PORT if self.is_tls else 80)

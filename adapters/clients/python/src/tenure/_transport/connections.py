@@ -283,7 +283,7 @@ class Pool:
         writer.putrequest(send.method, url.path + send.target)
         for name, value in send.headers.items():
             writer.putheader(name, value)
-        if send.body or send.method not in ("GET", "DELETE"):
+        if send.body or not send.expects_no_body():
             writer.putheader("Content-Length", str(len(send.body or b"")))
         writer.endheaders(send.body)
         idle = deque[_Connection](maxlen=0) if send.bypasses_pool else self._idle(send)

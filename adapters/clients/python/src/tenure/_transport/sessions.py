@@ -3,6 +3,7 @@
 import asyncio
 import math
 from collections import deque
+from collections.abc import Awaitable, Callable
 from contextvars import ContextVar
 from dataclasses import dataclass
 from typing import Any
@@ -28,17 +29,26 @@ from .tls import tls_context
 
 # The request of the running task.
 _sending: ContextVar[Send] = ContextVar("tenure_sending")
+_Outcome = Response | Exception
 
 
 class Exchange:
     """A request in a task of its own."""
 
-    def __init__(self, task: asyncio.Task[Response | Exception]) -> None:
-        self.task = task
+    def __init__(self, request: Callable[[], Awaitable[_Outcome]]) -> None:
+        # It is called one round of the event loop before the callbacks of the task.
+        self.on_outcome: Callable[[], None] | None = None
+        self.task = asyncio.create_task(self._run(request))
+
+    async def _run(self, request: Callable[[], Awaitable[_Outcome]]) -> _Outcome:
+        outcome = await request()
+        if self.on_outcome:
+            self.on_outcome()
+        return outcome
 
     def close(self) -> None:
         """Closes the connection, unless the answer has been received."""
-        if not self.task.get_loop().is_closed():
+        if not self.task.done() and not self.task.get_loop().is_closed():
             self.task.cancel()
 
 
@@ -62,14 +72,14 @@ class Sessions:
 
     def send(self, send: Send) -> Exchange:
         """Starts a request."""
-        return Exchange(asyncio.create_task(self._exchange(send)))
+        return Exchange(lambda: self._exchange(send))
 
     async def close(self) -> None:
         """Closes all connections."""
         self._is_closed = True
         await asyncio.gather(*(session.close() for session in self._open))
 
-    async def _exchange(self, send: Send) -> Response | Exception:
+    async def _exchange(self, send: Send) -> _Outcome:
         while self._idle and not send.may_reuse(self._idle[0].answered):
             stale = self._idle.popleft().session
             await stale.close()
@@ -113,7 +123,7 @@ def _session() -> aiohttp.ClientSession:
     return aiohttp.ClientSession(connector=connector, timeout=timeout, cookie_jar=jar)
 
 
-async def _request(session: aiohttp.ClientSession, send: Send) -> Response | Exception:
+async def _request(session: aiohttp.ClientSession, send: Send) -> _Outcome:
     """Returns a failure, since no one may be left to take an exception."""
     _sending.set(send)
     url, trust, proxy = split(send.url), send.trust, send.proxy
@@ -125,7 +135,7 @@ async def _request(session: aiohttp.ClientSession, send: Send) -> Response | Exc
             URL(place + send.target, encoded=True),
             data=send.body,
             headers={"Host": url.host_header, **send.headers},
-            skip_auto_headers=None if send.body else ["Content-Type"],
+            skip_auto_headers=None if send.expects_no_body() or send.body else ["Content-Type"],
             allow_redirects=False,
             ssl=tls_context(trust) if trust else True,
             server_hostname=trust.server_name(url.host) if trust else None,
