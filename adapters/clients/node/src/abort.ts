@@ -18,6 +18,30 @@ export function onAbort(signal: AbortSignal, callback: () => void): () => void {
     return () => callbacks.delete(callback);
 }
 
+/** An `AbortController` that makes its signal and its reason only when they are read. Both are costly. */
+export class LazyAbort {
+    #controller: AbortController | undefined;
+    #makeReason: (() => unknown) | undefined;
+
+    get isAborted(): boolean {
+        return this.#makeReason !== undefined;
+    }
+
+    get signal(): AbortSignal {
+        if (!this.#controller) {
+            this.#controller = new AbortController();
+            if (this.#makeReason) this.#controller.abort(this.#makeReason());
+        }
+        return this.#controller.signal;
+    }
+
+    abort(makeReason: () => unknown): void {
+        if (this.isAborted) return;
+        this.#makeReason = makeReason;
+        this.#controller?.abort(makeReason());
+    }
+}
+
 export interface WaitOptions {
     /** Each of them cancels the wait, which then rejects with its reason. */
     signals?: readonly AbortSignal[];

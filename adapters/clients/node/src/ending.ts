@@ -73,7 +73,7 @@ export class Ending {
         if (this.#hasSucceeded) return; // so `fail` and `release` can be in a `finally`
         lease.holds();
         lease.stop();
-        if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
+        if (lease.isLost && !(verb === "release" && lease.isIntact)) {
             await within(CLEANUP_MS, [this.#abandon(reason).catch(() => {})]); // it then goes on in the background
             if (verb === "done") throw lease.signal.reason;
             return;

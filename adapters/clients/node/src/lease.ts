@@ -1,8 +1,9 @@
 // "Renew a lease" of docs/internals/retries.md.
-import { onAbort } from "./abort.js";
+import { LazyAbort, onAbort } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import type { Log } from "./log.js";
 import { lockPath } from "./names.js";
+import { merged } from "./objects.js";
 import type { GrantBody, RenewedBody } from "./openapi.js";
 import type { Answer } from "./net/outcome.js";
 import { now, onResume, span, timerMillis } from "./time.js";
@@ -38,9 +39,9 @@ export class Lease {
     readonly grant: Grant;
     readonly terms: LeaseTerms;
     readonly transport: Transport;
-    readonly #lost = new AbortController();
-    readonly #work = new AbortController();
-    readonly #stopped = new AbortController();
+    readonly #lost = new LazyAbort();
+    readonly #work = new LazyAbort();
+    readonly #stopped = new LazyAbort();
     readonly #received = now();
     /** When the client sent the request from which the lease counts. */
     #sent: number;
@@ -79,6 +80,10 @@ export class Lease {
         return this.#work.signal;
     }
 
+    get isLost(): boolean {
+        return this.#lost.isAborted;
+    }
+
     get isRevoked(): boolean {
         return this.#isRevoked;
     }
@@ -108,10 +113,14 @@ export class Lease {
 
     /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
     holds(): boolean {
-        if (!this.#stopped.signal.aborted && this.untilLoss <= 0) {
+        if (!this.#stopped.isAborted && this.untilLoss <= 0) {
             this.lose(this.#isRevoked ? "an operator revoked it" : "it was not renewed in time");
         }
-        return !this.#stopped.signal.aborted;
+        return !this.#stopped.isAborted;
+    }
+
+    throwIfLost(): void {
+        if (this.isLost) throw this.signal.reason;
     }
 
     /** Begins to renew the lease, and to watch for its end. */
@@ -128,30 +137,30 @@ export class Lease {
     stop(): void {
         clearTimeout(this.#timer);
         for (const unregister of this.#registrations.splice(0)) unregister();
-        this.#stopped.abort("stopped"); // the default reason would cost a stack trace
+        this.#stopped.abort(() => "stopped");
     }
 
     /** Stops the work under the lock, before a release lets another client have it. */
     giveUp(): void {
         this.holds();
         this.stop();
-        this.#work.abort(new TenureError("released", `the lock ${this.grant.lock} was released`));
+        this.#work.abort(() => new TenureError("released", `the lock ${this.grant.lock} was released`));
     }
 
     lose(why: string, cause?: unknown): void {
-        if (this.signal.aborted) return;
+        if (this.isLost) return;
         this.stop();
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
-        this.#lost.abort(loss);
-        this.#work.abort(loss); // first, since a logger may block
+        this.#lost.abort(() => loss);
+        this.#work.abort(() => loss); // first, since a logger may block
         this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
 
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>> {
         const { lock, token } = this.grant;
-        const answer = this.transport.send<Body>({ ...request, path: lockPath(lock) + verb, token });
+        const answer = this.transport.send<Body>(merged(request, { path: lockPath(lock) + verb, token }));
         if (request.isCleanup) this.transport.cleanups.add(answer);
         return answer;
     }

@@ -85,7 +85,7 @@ export class Lock implements AsyncDisposable {
     /** Throws a `LockLost` unless the lock is held. */
     check(): void {
         if (this.held) return;
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
         throw new LockLost(`the lock ${this.name} was released`);
     }
 
@@ -119,7 +119,8 @@ export class Lock implements AsyncDisposable {
     async release(options?: ReleaseOptions): Promise<void> {
         if (this.#hasLeft || this.#ending.entries > 1) return this.#release(options);
         const { log } = this.#lease;
-        if (this.lossSignal.aborted && !this.#lease.isIntact && !this.#ending.verb)
+        this.#lease.holds();
+        if (this.#lease.isLost && !this.#lease.isIntact && !this.#ending.verb)
             log.warnOnce(`the lock ${this.name} (fence ${this.fence}) was lost before its release: ${LOSS_ADVICE}`);
         const cancelWarning = log.warnAtExit(`the process exits during the release of ${this.name}, ${EXIT_ADVICE}`);
         this.#lease.giveUp();
@@ -139,14 +140,14 @@ export class Lock implements AsyncDisposable {
             throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
         }
         await this.#leave(true);
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
         return result;
     }
 
     /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
     async [Symbol.asyncDispose](): Promise<void> {
         await this.#leave(false);
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
     }
 
     /** @internal Another entry of the same grant, which is released with its last entry. */

@@ -115,6 +115,19 @@ test("after `close`, a lock with a delay is released while its lease lasts", asy
     assert.equal(ends().length, 1);
 });
 
+test("a signal is the same whether it is first read before or after the end of its lock", async (t) => {
+    const { client, server } = await scene(t);
+    server.reply = [200, { already: true }]; // a loss after the release
+    const [early, late] = [await client.lock("a"), await client.lock("b")];
+    const { signal, lossSignal } = early;
+    await Promise.all([early.release(), late.release()]);
+    for (const each of [{ signal, lossSignal }, late]) {
+        assert.throws(() => each.signal.throwIfAborted(), { code: "released" });
+        assert.throws(() => each.lossSignal.throwIfAborted(), LockLost);
+    }
+    assert.equal(early.signal, signal);
+});
+
 test("`release` and `resign` stop the work before a server hears of them", async (t) => {
     const { client, server, logger, ends } = await scene(t);
     server.reply = [200, {}];

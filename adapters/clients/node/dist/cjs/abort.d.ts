@@ -1,5 +1,12 @@
 /** Calls `callback` when the signal aborts. Returns a function that unregisters it. */
 export declare function onAbort(signal: AbortSignal, callback: () => void): () => void;
+/** An `AbortController` that makes its signal and its reason only when they are read. Both are costly. */
+export declare class LazyAbort {
+    #private;
+    get isAborted(): boolean;
+    get signal(): AbortSignal;
+    abort(makeReason: () => unknown): void;
+}
 export interface WaitOptions {
     /** Each of them cancels the wait, which then rejects with its reason. */
     signals?: readonly AbortSignal[];

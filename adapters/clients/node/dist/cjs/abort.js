@@ -1,6 +1,6 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
-exports.CLEANUP_MS = void 0;
+exports.CLEANUP_MS = exports.LazyAbort = void 0;
 exports.onAbort = onAbort;
 exports.throwIfAborted = throwIfAborted;
 exports.within = within;
@@ -21,6 +21,29 @@ function onAbort(signal, callback) {
     const callbacks = callbacksOf(signal).add(callback);
     return () => callbacks.delete(callback);
 }
+/** An `AbortController` that makes its signal and its reason only when they are read. Both are costly. */
+class LazyAbort {
+    #controller;
+    #makeReason;
+    get isAborted() {
+        return this.#makeReason !== undefined;
+    }
+    get signal() {
+        if (!this.#controller) {
+            this.#controller = new AbortController();
+            if (this.#makeReason)
+                this.#controller.abort(this.#makeReason());
+        }
+        return this.#controller.signal;
+    }
+    abort(makeReason) {
+        if (this.isAborted)
+            return;
+        this.#makeReason = makeReason;
+        this.#controller?.abort(makeReason());
+    }
+}
+exports.LazyAbort = LazyAbort;
 function throwIfAborted({ signals = [] }) {
     for (const signal of signals)
         signal.throwIfAborted();

@@ -61,7 +61,7 @@ class Ending {
             return; // so `fail` and `release` can be in a `finally`
         lease.holds();
         lease.stop();
-        if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
+        if (lease.isLost && !(verb === "release" && lease.isIntact)) {
             await (0, abort_js_1.within)(abort_js_1.CLEANUP_MS, [this.#abandon(reason).catch(() => { })]); // it then goes on in the background
             if (verb === "done")
                 throw lease.signal.reason;

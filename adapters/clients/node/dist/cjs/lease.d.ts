@@ -30,6 +30,7 @@ export declare class Lease {
     get signal(): AbortSignal;
     /** Aborts at the loss, or when the program gives the lock up. */
     get workSignal(): AbortSignal;
+    get isLost(): boolean;
     get isRevoked(): boolean;
     /** It counts as lost only because its client was closed. */
     get isIntact(): boolean;
@@ -41,6 +42,7 @@ export declare class Lease {
     get untilRenewal(): number;
     /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
     holds(): boolean;
+    throwIfLost(): void;
     /** Begins to renew the lease, and to watch for its end. */
     start(): void;
     /** Ends the renewals. */

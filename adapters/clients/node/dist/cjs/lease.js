@@ -6,6 +6,7 @@ exports.lengthOf = lengthOf;
 const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
 const names_js_1 = require("./names.js");
+const objects_js_1 = require("./objects.js");
 const time_js_1 = require("./time.js");
 /** The cluster's clock may run fast by 0.05 %, and the client's slow by as much. */
 const TRUSTED = 0.999;
@@ -20,9 +21,9 @@ class Lease {
     grant;
     terms;
     transport;
-    #lost = new AbortController();
-    #work = new AbortController();
-    #stopped = new AbortController();
+    #lost = new abort_js_1.LazyAbort();
+    #work = new abort_js_1.LazyAbort();
+    #stopped = new abort_js_1.LazyAbort();
     #received = (0, time_js_1.now)();
     /** When the client sent the request from which the lease counts. */
     #sent;
@@ -56,6 +57,9 @@ class Lease {
     get workSignal() {
         return this.#work.signal;
     }
+    get isLost() {
+        return this.#lost.isAborted;
+    }
     get isRevoked() {
         return this.#isRevoked;
     }
@@ -79,10 +83,14 @@ class Lease {
     }
     /** Whether the holder may rely on the lease. It reads the clock, since a timer may be overdue. */
     holds() {
-        if (!this.#stopped.signal.aborted && this.untilLoss <= 0) {
+        if (!this.#stopped.isAborted && this.untilLoss <= 0) {
             this.lose(this.#isRevoked ? "an operator revoked it" : "it was not renewed in time");
         }
-        return !this.#stopped.signal.aborted;
+        return !this.#stopped.isAborted;
+    }
+    throwIfLost() {
+        if (this.isLost)
+            throw this.signal.reason;
     }
     /** Begins to renew the lease, and to watch for its end. */
     start() {
@@ -100,28 +108,28 @@ class Lease {
         clearTimeout(this.#timer);
         for (const unregister of this.#registrations.splice(0))
             unregister();
-        this.#stopped.abort("stopped"); // the default reason would cost a stack trace
+        this.#stopped.abort(() => "stopped");
     }
     /** Stops the work under the lock, before a release lets another client have it. */
     giveUp() {
         this.holds();
         this.stop();
-        this.#work.abort(new errors_js_1.TenureError("released", `the lock ${this.grant.lock} was released`));
+        this.#work.abort(() => new errors_js_1.TenureError("released", `the lock ${this.grant.lock} was released`));
     }
     lose(why, cause) {
-        if (this.signal.aborted)
+        if (this.isLost)
             return;
         this.stop();
         const loss = new errors_js_1.LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
-        this.#lost.abort(loss);
-        this.#work.abort(loss); // first, since a logger may block
+        this.#lost.abort(() => loss);
+        this.#work.abort(() => loss); // first, since a logger may block
         this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send(verb, request) {
         const { lock, token } = this.grant;
-        const answer = this.transport.send({ ...request, path: (0, names_js_1.lockPath)(lock) + verb, token });
+        const answer = this.transport.send((0, objects_js_1.merged)(request, { path: (0, names_js_1.lockPath)(lock) + verb, token }));
         if (request.isCleanup)
             this.transport.cleanups.add(answer);
         return answer;

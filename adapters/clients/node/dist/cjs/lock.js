@@ -74,7 +74,7 @@ class Lock {
     check() {
         if (this.held)
             return;
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
         throw new errors_js_1.LockLost(`the lock ${this.name} was released`);
     }
     /**
@@ -100,7 +100,8 @@ class Lock {
         if (this.#hasLeft || this.#ending.entries > 1)
             return this.#release(options);
         const { log } = this.#lease;
-        if (this.lossSignal.aborted && !this.#lease.isIntact && !this.#ending.verb)
+        this.#lease.holds();
+        if (this.#lease.isLost && !this.#lease.isIntact && !this.#ending.verb)
             log.warnOnce(`the lock ${this.name} (fence ${this.fence}) was lost before its release: ${LOSS_ADVICE}`);
         const cancelWarning = log.warnAtExit(`the process exits during the release of ${this.name}, ${EXIT_ADVICE}`);
         this.#lease.giveUp();
@@ -120,13 +121,13 @@ class Lock {
             throw loss instanceof errors_js_1.LockLost && loss !== cause ? new errors_js_1.LockLost(loss.message, { cause }) : cause;
         }
         await this.#leave(true);
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
         return result;
     }
     /** Rejects with a `LockLost` if the lock was lost. If the block threw too, both are in a `SuppressedError`. */
     async [Symbol.asyncDispose]() {
         await this.#leave(false);
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
     }
     /** @internal Another entry of the same grant, which is released with its last entry. */
     enter() {

@@ -13,6 +13,27 @@ export function onAbort(signal, callback) {
     const callbacks = callbacksOf(signal).add(callback);
     return () => callbacks.delete(callback);
 }
+export class LazyAbort {
+    #controller;
+    #makeReason;
+    get isAborted() {
+        return this.#makeReason !== undefined;
+    }
+    get signal() {
+        if (!this.#controller) {
+            this.#controller = new AbortController();
+            if (this.#makeReason)
+                this.#controller.abort(this.#makeReason());
+        }
+        return this.#controller.signal;
+    }
+    abort(makeReason) {
+        if (this.isAborted)
+            return;
+        this.#makeReason = makeReason;
+        this.#controller?.abort(makeReason());
+    }
+}
 export function throwIfAborted({ signals = [] }) {
     for (const signal of signals)
         signal.throwIfAborted();

@@ -1,6 +1,7 @@
 import { CLEANUP_MS, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease } from "./lease.js";
+import { merged } from "./objects.js";
 import { DAY_MS, now, span } from "./time.js";
 import { newKey } from "./net/request.js";
 const WAIT_MS_MAX = 30 * DAY_MS;
@@ -12,7 +13,7 @@ export async function acquire(transport, withdrawals, given) {
     const { timeout } = given;
     const wait = Math.min(given.wait, timeout);
     const verdict = wait > 0 || timeout === 0 ? VERDICT_MS : 0;
-    const claim = { ...given, wait, deadline: now() + Math.max(timeout, wait + verdict) };
+    const claim = merged(given, { wait, deadline: now() + Math.max(timeout, wait + verdict) });
     const end = now() + wait;
     for (;;) {
         claim.signal?.throwIfAborted();
@@ -45,7 +46,7 @@ async function claimWithKey(transport, claim, key, until) {
     const body = () => {
         sent = Math.min(sent, now());
         const wait = span(Math.min(rest(), isLong ? WAIT_MS_MAX : SHORT_WAIT_MS_MAX));
-        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait };
+        return merged(claim.fields, { ttl: ttl === Infinity ? "none" : span(ttl), wait });
     };
     const send = () => transport.send({ method: "POST", path, body, key, wait: rest(), signal, deadline });
     const { body: grant } = await send().catch((error) => {
@@ -65,7 +66,7 @@ async function claimWithKey(transport, claim, key, until) {
 }
 function started(lease) {
     lease.start();
-    lease.signal.throwIfAborted();
+    lease.throwIfLost();
     return lease;
 }
 export async function adoptExclusively(transport, request, renews) {

@@ -50,7 +50,7 @@ export class Ending {
             return;
         lease.holds();
         lease.stop();
-        if (lease.signal.aborted && !(verb === "release" && lease.isIntact)) {
+        if (lease.isLost && !(verb === "release" && lease.isIntact)) {
             await within(CLEANUP_MS, [this.#abandon(reason).catch(() => { })]);
             if (verb === "done")
                 throw lease.signal.reason;

@@ -1,6 +1,7 @@
-import { onAbort } from "./abort.js";
+import { LazyAbort, onAbort } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { lockPath } from "./names.js";
+import { merged } from "./objects.js";
 import { now, onResume, span, timerMillis } from "./time.js";
 const TRUSTED = 0.999;
 const STOP_MS = 4000;
@@ -11,9 +12,9 @@ export class Lease {
     grant;
     terms;
     transport;
-    #lost = new AbortController();
-    #work = new AbortController();
-    #stopped = new AbortController();
+    #lost = new LazyAbort();
+    #work = new LazyAbort();
+    #stopped = new LazyAbort();
     #received = now();
     #sent;
     #length;
@@ -40,6 +41,9 @@ export class Lease {
     get workSignal() {
         return this.#work.signal;
     }
+    get isLost() {
+        return this.#lost.isAborted;
+    }
     get isRevoked() {
         return this.#isRevoked;
     }
@@ -59,10 +63,14 @@ export class Lease {
         return this.#sent + this.terms.ttl / 3 - now();
     }
     holds() {
-        if (!this.#stopped.signal.aborted && this.untilLoss <= 0) {
+        if (!this.#stopped.isAborted && this.untilLoss <= 0) {
             this.lose(this.#isRevoked ? "an operator revoked it" : "it was not renewed in time");
         }
-        return !this.#stopped.signal.aborted;
+        return !this.#stopped.isAborted;
+    }
+    throwIfLost() {
+        if (this.isLost)
+            throw this.signal.reason;
     }
     start() {
         const { closed } = this.transport;
@@ -78,26 +86,26 @@ export class Lease {
         clearTimeout(this.#timer);
         for (const unregister of this.#registrations.splice(0))
             unregister();
-        this.#stopped.abort("stopped");
+        this.#stopped.abort(() => "stopped");
     }
     giveUp() {
         this.holds();
         this.stop();
-        this.#work.abort(new TenureError("released", `the lock ${this.grant.lock} was released`));
+        this.#work.abort(() => new TenureError("released", `the lock ${this.grant.lock} was released`));
     }
     lose(why, cause) {
-        if (this.signal.aborted)
+        if (this.isLost)
             return;
         this.stop();
         const loss = new LockLost(`the lock ${this.grant.lock} is lost: ${why}`, cause ? { cause } : {});
         const isExpected = !this.terms.renews && this.untilLoss <= 0;
-        this.#lost.abort(loss);
-        this.#work.abort(loss);
+        this.#lost.abort(() => loss);
+        this.#work.abort(() => loss);
         this.log.write(isExpected ? "debug" : "warn", loss.message);
     }
     send(verb, request) {
         const { lock, token } = this.grant;
-        const answer = this.transport.send({ ...request, path: lockPath(lock) + verb, token });
+        const answer = this.transport.send(merged(request, { path: lockPath(lock) + verb, token }));
         if (request.isCleanup)
             this.transport.cleanups.add(answer);
         return answer;

@@ -55,7 +55,7 @@ export class Lock {
     check() {
         if (this.held)
             return;
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
         throw new LockLost(`the lock ${this.name} was released`);
     }
     async renew(options = {}) {
@@ -75,7 +75,8 @@ export class Lock {
         if (this.#hasLeft || this.#ending.entries > 1)
             return this.#release(options);
         const { log } = this.#lease;
-        if (this.lossSignal.aborted && !this.#lease.isIntact && !this.#ending.verb)
+        this.#lease.holds();
+        if (this.#lease.isLost && !this.#lease.isIntact && !this.#ending.verb)
             log.warnOnce(`the lock ${this.name} (fence ${this.fence}) was lost before its release: ${LOSS_ADVICE}`);
         const cancelWarning = log.warnAtExit(`the process exits during the release of ${this.name}, ${EXIT_ADVICE}`);
         this.#lease.giveUp();
@@ -94,12 +95,12 @@ export class Lock {
             throw loss instanceof LockLost && loss !== cause ? new LockLost(loss.message, { cause }) : cause;
         }
         await this.#leave(true);
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
         return result;
     }
     async [Symbol.asyncDispose]() {
         await this.#leave(false);
-        this.#lease.signal.throwIfAborted();
+        this.#lease.throwIfLost();
     }
     enter() {
         return new Lock(this.#lease, this.#wanted, this.#ending);

@@ -54,7 +54,9 @@ export class Directory {
     }
 
     get configured(): Server[] {
-        return this.hosts.flatMap((host) => host.servers);
+        const servers: Server[] = [];
+        for (const host of this.hosts) servers.push(...host.servers); // `flatMap` is several times slower
+        return servers;
     }
 
     get hasSeveral(): boolean {
@@ -100,7 +102,7 @@ export class Directory {
         return () => registrations.forEach((unregister) => unregister());
     }
 
-    /** The header that asks for the members, if they have changed. */
+    /** A new object with the header that asks for the members, if they have changed. */
     headersFor({ place }: Server): Record<string, string> {
         return place.role === "owner" ? {} : { "tenure-members": this.#membersVersion };
     }

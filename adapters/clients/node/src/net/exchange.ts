@@ -94,14 +94,16 @@ export class Exchange {
             onWrite,
         } = this.#outgoing;
         const tunnel = route.proxy && (() => this.#tunnel(route));
-        const request = (route.url.protocol === "https:" ? https : http).request({
-            ...connectionFor(route, { isReserved, bypassesPool, tunnel }),
-            auth: urlToHttpOptions(route.url).auth,
+        const { url } = route;
+        // Node.js copies the options several times, so each one costs, even if it is undefined.
+        const options = Object.assign(connectionFor(route, { isReserved, bypassesPool, tunnel }), {
             method,
-            path: route.url.pathname.replace(/\/+$/, "") + path,
+            path: url.pathname.replace(/\/+$/, "") + path,
             // Node.js adds no length to the body of a GET or DELETE.
-            headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
+            headers: { host: url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
         });
+        if (url.username || url.password) options.auth = urlToHttpOptions(url).auth;
+        const request = (url.protocol === "https:" ? https : http).request(options);
         if (bypassesPool) request.setHeader("connection", "close");
         this.#request = request;
         let isTrusted = false;

@@ -4,6 +4,7 @@ import { Cleanups } from "../cleanups.js";
 import { TenureError, Unavailable, refusal } from "../errors.js";
 import { checkIsolation } from "../isolation.js";
 import type { Log } from "../log.js";
+import { merged } from "../objects.js";
 import type { Settings } from "../settings/settings.js";
 import { DAY_MS, now, span } from "../time.js";
 import { Directory } from "./directory.js";
@@ -271,23 +272,22 @@ export class Transport {
 
     #attempt(server: Server, request: Request, index: string, { schedule, turns, isOldForm }: Progress): Attempt {
         const askAgain = Math.min(schedule.askAgain, turns.mustHurry(schedule) ? ASK_AGAIN_MS.least : Infinity);
-        const { method, token, key, background, isRaw } = request;
+        const { method, token, key, background, isRaw, acceptsTicket, acceptsBytes } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
         const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
         const target = isNewForm ? withNamesInQuery(request.path) : request.path;
         const path = target.startsWith("/") ? target : base + target;
         const fields: unknown = typeof request.body === "function" ? request.body() : request.body;
-        const body = request.body && JSON.stringify(asksAgain ? { ...fields!, ask_again: span(askAgain) } : fields);
+        const body =
+            request.body && JSON.stringify(asksAgain ? merged(fields!, { ask_again: span(askAgain) }) : fields);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
-        const headers = {
-            ...this.#directory.headersFor(server),
-            ...(token && { "lock-token": token }),
-            ...(key && { "idempotency-key": key.value }),
-            ...(key && !isRelease && { "sent-after": index }),
-            ...(body && { "content-type": "application/json" }),
-            ...request.headers,
-        };
+        const headers = this.#directory.headersFor(server);
+        if (token) headers["lock-token"] = token;
+        if (key) headers["idempotency-key"] = key.value;
+        if (key && !isRelease) headers["sent-after"] = index;
+        if (body) headers["content-type"] = "application/json";
+        Object.assign(headers, request.headers);
         const sent = now();
         const onWrite = () => {
             if (key) key.uncertain += 1;
@@ -301,7 +301,7 @@ export class Transport {
             if (answered && !request.ignoresIndex) this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
             this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
-            const outcome = outcomeOf(incoming, sent, { ...request, isNewForm, asksAgain });
+            const outcome = outcomeOf(incoming, sent, { acceptsTicket, acceptsBytes, isNewForm, asksAgain });
             if (isFinal(outcome) || outcome.kind === "waiting") this.#onServed(server, path);
             else if (key && outcome.isNotApplied) key.uncertain -= 1;
             return outcome;

@@ -40,7 +40,7 @@ export declare class Directory {
     learned(request: Routed): Server | undefined;
     /** Calls `listener` when `learned` gets a server, or this one's name a new address. Returns a function that ends this. */
     onFound({ name }: Server, request: Routed, listener: () => void): () => void;
-    /** The header that asks for the members, if they have changed. */
+    /** A new object with the header that asks for the members, if they have changed. */
     headersFor({ place }: Server): Record<string, string>;
     /** Takes note of the servers that an answer names. */
     onAnswer({ place }: Server, incoming: Incoming, { isRaw }: Routed): void;

@@ -37,7 +37,10 @@ class Directory {
         this.#owesWarning = !settings.isConfigured;
     }
     get configured() {
-        return this.hosts.flatMap((host) => host.servers);
+        const servers = [];
+        for (const host of this.hosts)
+            servers.push(...host.servers); // `flatMap` is several times slower
+        return servers;
     }
     get hasSeveral() {
         return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;
@@ -75,7 +78,7 @@ class Directory {
         registrations.push(name.onNewAddress(listener));
         return () => registrations.forEach((unregister) => unregister());
     }
-    /** The header that asks for the members, if they have changed. */
+    /** A new object with the header that asks for the members, if they have changed. */
     headersFor({ place }) {
         return place.role === "owner" ? {} : { "tenure-members": this.#membersVersion };
     }

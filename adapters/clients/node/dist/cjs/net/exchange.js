@@ -56,14 +56,17 @@ class Exchange {
             throw new Error("the attempt was given up");
         const { method, path, headers, body, background, isReserved = false, bypassesPool = false, onWrite, } = this.#outgoing;
         const tunnel = route.proxy && (() => this.#tunnel(route));
-        const request = (route.url.protocol === "https:" ? https : http).request({
-            ...(0, pool_js_1.connectionFor)(route, { isReserved, bypassesPool, tunnel }),
-            auth: (0, node_url_1.urlToHttpOptions)(route.url).auth,
+        const { url } = route;
+        // Node.js copies the options several times, so each one costs, even if it is undefined.
+        const options = Object.assign((0, pool_js_1.connectionFor)(route, { isReserved, bypassesPool, tunnel }), {
             method,
-            path: route.url.pathname.replace(/\/+$/, "") + path,
+            path: url.pathname.replace(/\/+$/, "") + path,
             // Node.js adds no length to the body of a GET or DELETE.
-            headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
+            headers: { host: url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
         });
+        if (url.username || url.password)
+            options.auth = (0, node_url_1.urlToHttpOptions)(url).auth;
+        const request = (url.protocol === "https:" ? https : http).request(options);
         if (bypassesPool)
             request.setHeader("connection", "close");
         this.#request = request;

@@ -84,7 +84,20 @@ const agents = {
 function connectionFor({ url, ip, proxy, ca, authority }, use) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
     const hostname = proxy ? (0, address_js_1.hostOf)(url) : ip; // the certificate of an IP address is checked against this
-    return { protocol: url.protocol, hostname, port: (0, address_js_1.portOf)(url), agent, ca, authority, proxyId: proxy?.id, ...use };
+    const options = { protocol: url.protocol, hostname, port: (0, address_js_1.portOf)(url), agent };
+    if (ca !== undefined)
+        options.ca = ca;
+    if (authority)
+        options.authority = authority;
+    if (proxy)
+        options.proxyId = proxy.id;
+    if (use.tunnel)
+        options.tunnel = use.tunnel;
+    if (use.isReserved)
+        options.isReserved = true;
+    if (use.bypassesPool)
+        options.bypassesPool = true;
+    return options;
 }
 /** Whether the socket connects without `TlsAgent`: it is from another agent, or an imitation as in Bun 1.3. */
 function skipsCheck(socket) {

@@ -6,6 +6,7 @@ const abort_js_1 = require("../abort.js");
 const cleanups_js_1 = require("../cleanups.js");
 const errors_js_1 = require("../errors.js");
 const isolation_js_1 = require("../isolation.js");
+const objects_js_1 = require("../objects.js");
 const time_js_1 = require("../time.js");
 const directory_js_1 = require("./directory.js");
 const failures_js_1 = require("./failures.js");
@@ -268,23 +269,25 @@ class Transport {
     }
     #attempt(server, request, index, { schedule, turns, isOldForm }) {
         const askAgain = Math.min(schedule.askAgain, turns.mustHurry(schedule) ? schedule_js_1.ASK_AGAIN_MS.least : Infinity);
-        const { method, token, key, background, isRaw } = request;
+        const { method, token, key, background, isRaw, acceptsTicket, acceptsBytes } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
         const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
         const target = isNewForm ? (0, paths_js_1.withNamesInQuery)(request.path) : request.path;
         const path = target.startsWith("/") ? target : base + target;
         const fields = typeof request.body === "function" ? request.body() : request.body;
-        const body = request.body && JSON.stringify(asksAgain ? { ...fields, ask_again: (0, time_js_1.span)(askAgain) } : fields);
+        const body = request.body && JSON.stringify(asksAgain ? (0, objects_js_1.merged)(fields, { ask_again: (0, time_js_1.span)(askAgain) }) : fields);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
-        const headers = {
-            ...this.#directory.headersFor(server),
-            ...(token && { "lock-token": token }),
-            ...(key && { "idempotency-key": key.value }),
-            ...(key && !isRelease && { "sent-after": index }),
-            ...(body && { "content-type": "application/json" }),
-            ...request.headers,
-        };
+        const headers = this.#directory.headersFor(server);
+        if (token)
+            headers["lock-token"] = token;
+        if (key)
+            headers["idempotency-key"] = key.value;
+        if (key && !isRelease)
+            headers["sent-after"] = index;
+        if (body)
+            headers["content-type"] = "application/json";
+        Object.assign(headers, request.headers);
         const sent = (0, time_js_1.now)();
         const onWrite = () => {
             if (key)
@@ -302,7 +305,7 @@ class Transport {
                 this.#indexes[isRaw ? "raw" : "zone"] = String(answered);
             this.#warnOfKeyExpiry(String(incoming.headers["tenure-key-expires-in"]));
             this.#directory.onAnswer(server, incoming, request);
-            const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, { ...request, isNewForm, asksAgain });
+            const outcome = (0, outcome_js_1.outcomeOf)(incoming, sent, { acceptsTicket, acceptsBytes, isNewForm, asksAgain });
             if ((0, outcome_js_1.isFinal)(outcome) || outcome.kind === "waiting")
                 this.#onServed(server, path);
             else if (key && outcome.isNotApplied)

@@ -28,7 +28,10 @@ export class Directory {
         this.#owesWarning = !settings.isConfigured;
     }
     get configured() {
-        return this.hosts.flatMap((host) => host.servers);
+        const servers = [];
+        for (const host of this.hosts)
+            servers.push(...host.servers);
+        return servers;
     }
     get hasSeveral() {
         return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;

@@ -48,13 +48,15 @@ export class Exchange {
             throw new Error("the attempt was given up");
         const { method, path, headers, body, background, isReserved = false, bypassesPool = false, onWrite, } = this.#outgoing;
         const tunnel = route.proxy && (() => this.#tunnel(route));
-        const request = (route.url.protocol === "https:" ? https : http).request({
-            ...connectionFor(route, { isReserved, bypassesPool, tunnel }),
-            auth: urlToHttpOptions(route.url).auth,
+        const { url } = route;
+        const options = Object.assign(connectionFor(route, { isReserved, bypassesPool, tunnel }), {
             method,
-            path: route.url.pathname.replace(/\/+$/, "") + path,
-            headers: { host: route.url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
+            path: url.pathname.replace(/\/+$/, "") + path,
+            headers: { host: url.host, ...headers, ...(body && { "content-length": Buffer.byteLength(body) }) },
         });
+        if (url.username || url.password)
+            options.auth = urlToHttpOptions(url).auth;
+        const request = (url.protocol === "https:" ? https : http).request(options);
         if (bypassesPool)
             request.setHeader("connection", "close");
         this.#request = request;

@@ -70,7 +70,20 @@ const agents = {
 export function connectionFor({ url, ip, proxy, ca, authority }, use) {
     const agent = url.protocol === "http:" ? agents.plain : authority ? agents.cluster : agents.tls;
     const hostname = proxy ? hostOf(url) : ip;
-    return { protocol: url.protocol, hostname, port: portOf(url), agent, ca, authority, proxyId: proxy?.id, ...use };
+    const options = { protocol: url.protocol, hostname, port: portOf(url), agent };
+    if (ca !== undefined)
+        options.ca = ca;
+    if (authority)
+        options.authority = authority;
+    if (proxy)
+        options.proxyId = proxy.id;
+    if (use.tunnel)
+        options.tunnel = use.tunnel;
+    if (use.isReserved)
+        options.isReserved = true;
+    if (use.bypassesPool)
+        options.bypassesPool = true;
+    return options;
 }
 export function skipsCheck(socket) {
     return socket instanceof TLSSocket ? !supervised.has(socket) : !(socket instanceof Socket);

@@ -1,0 +1,3 @@
+export function merged(first, second) {
+    return Object.assign({}, first, second);
+}
