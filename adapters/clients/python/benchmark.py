@@ -13,6 +13,7 @@ import http.client
 import importlib
 import importlib.util
 import json
+import multiprocessing
 import os
 import re
 import resource
@@ -26,15 +27,23 @@ import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
+import aiohttp
 import tenure
 import tenure.testing
 
 # The contenders take turns, so that each meets the same load on the machine.
-ROUNDS, CYCLES = 50, 100
-WAITERS, WAITING_ROUNDS = 2000, 3
+ROUNDS, CYCLES = 20, 100
+WAITERS = 2000
 # A multiple of the shortest and the longest interval at which a claim asks again.
-WAITING_SECONDS = 28
-PEERS = {"tenure.Client": "redis-py", "tenure.AsyncClient": "redis-py with asyncio"}
+WAITING_SECONDS = 14
+# With the time in which the claims arrive.
+WAITING_SECONDS_MAX = 60
+PEERS = {
+    "http.client by hand": "redis-py",
+    "tenure.Client": "redis-py",
+    "aiohttp by hand": "redis-py with asyncio",
+    "tenure.AsyncClient": "redis-py with asyncio",
+}
 Batch = Callable[[], object]
 
 
@@ -50,6 +59,23 @@ def by_hand(url: str) -> Batch:
             json.load(connection.getresponse())
 
     return batch
+
+
+@contextlib.contextmanager
+def by_hand_with_aiohttp(runner: asyncio.Runner, url: str) -> Iterator[Batch]:
+    async def new_session() -> aiohttp.ClientSession:
+        return aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None))
+
+    async def batch() -> None:
+        for _ in range(CYCLES):
+            async with session.post(f"{lock}?ttl=30s") as answer:
+                token = json.loads(await answer.read())["token"]
+            async with session.delete(lock, headers={"Lock-Token": token}) as answer:
+                json.loads(await answer.read())
+
+    session, lock = runner.run(new_session()), f"{url}/v1/locks/by-hand"
+    yield lambda: runner.run(batch())
+    runner.run(session.close())
 
 
 def blocking(lock: Callable[[], contextlib.AbstractContextManager[object]]) -> Batch:
@@ -102,6 +128,7 @@ def cycles(url: str) -> None:
         batches = {
             "http.client by hand": by_hand(url),
             "tenure.Client": blocking(lambda: client.lock("blocking")),
+            "aiohttp by hand": stack.enter_context(by_hand_with_aiohttp(runner, url)),
             "tenure.AsyncClient": with_asyncio(runner, lambda: other.lock("asyncio")),
         }
         if importlib.util.find_spec("redis") and shutil.which("redis-server"):
@@ -169,12 +196,12 @@ def busy(url: str) -> None:
 
 
 def server_time() -> float:
-    """The processor time of the server, which is the only child of this process."""
+    """The processor time of the server, which is the only sibling of this process."""
     for file in Path("/proc").glob("[0-9]*/stat"):
         with contextlib.suppress(OSError):  # that process has ended
             fields = file.read_bytes().rpartition(b")")[2].split()
             parent, user, system = (int(fields[column]) for column in (1, 11, 12))
-            if parent == os.getpid():
+            if parent == os.getppid() and file.parent.name != str(os.getpid()):
                 return (user + system) / os.sysconf("SC_CLK_TCK")
     raise RuntimeError("/proc does not show the server")
 
@@ -185,25 +212,31 @@ def waiting(url: str) -> None:
     async def measure() -> None:
         async with tenure.AsyncClient() as client, client.lock("waiting", ttl="1h"):
             claims: list[asyncio.Task[object]] = []
-            for _ in range(WAITERS):
+            while len(claims) < WAITERS:
                 claims.append(asyncio.create_task(client.lock("waiting").acquire()))
-                await asyncio.sleep(0.005)  # older libraries do not cope with a burst
+                if len(claims) % 20 == 0:  # older libraries do not cope with a larger burst
+                    await asyncio.sleep(0.1)
             await asyncio.sleep(4)  # each begins with a short request
             own, server = time.process_time(), server_time()
             await asyncio.sleep(WAITING_SECONDS)
             own, server = time.process_time() - own, server_time() - server
             assert (await client.request("GET", "/v1/locks/waiting"))["waiting"] == WAITERS
             shares = f"client {own / WAITING_SECONDS:.2%}, server {server / WAITING_SECONDS:.2%}"
-            print(f"{WAITERS:,} waiting claims: {shares} of a core")
-            for claim in claims:
-                claim.cancel()
-            await asyncio.wait(claims)
+            print(f"{WAITERS:,} waiting claims: {shares} of a core", flush=True)
+            os._exit(0)  # without a burst of withdrawals
 
-    asyncio.run(measure())
+    child = multiprocessing.get_context("fork").Process(target=lambda: asyncio.run(measure()))
+    child.start()
+    child.join(WAITING_SECONDS_MAX)
+    if child.is_alive():
+        child.kill()
+        sys.exit("the claims overload this machine: end other programs, and try again")
+    if child.exitcode:
+        sys.exit(1)
 
 
 def against(commit: str, program: str) -> None:
-    """Runs `waiting` in turns with this library and server, and with earlier ones."""
+    """Runs `waiting` with this library and server, and then with earlier ones."""
 
     def shares(name: str, **variables: str) -> list[float]:
         command = [sys.executable, __file__, "waiting"]
@@ -212,16 +245,14 @@ def against(commit: str, program: str) -> None:
         client, server = map(float, re.findall(r"([\d.]+)%", said))
         return [client, server, client + server]
 
-    here, new, old = Path(__file__).parent, [], []
+    here = Path(__file__).parent
     with tempfile.TemporaryDirectory() as folder:
         archive = subprocess.check_output(["git", "archive", commit, "src"], cwd=here)
         subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
-        for _ in range(WAITING_ROUNDS):
-            new.append(shares("this version", PYTHONPATH=f"{here}/src"))
-            old.append(shares(commit, PYTHONPATH=f"{folder}/src", TENURE=program))
+        new = shares("this version", PYTHONPATH=f"{here}/src")
+        old = shares(commit, PYTHONPATH=f"{folder}/src", TENURE=program)
     for column, name in enumerate(("client", "server", "both")):
-        ratio = sum(row[column] for row in new) / sum(row[column] for row in old)
-        print(f"CPU time over {commit}, {name}: {ratio:.2f}")
+        print(f"CPU time over {commit}, {name}: {new[column] / old[column]:.2f}")
 
 
 def main() -> None:
@@ -233,6 +264,8 @@ def main() -> None:
     parts = {part.__name__: part for part in (cycles, idle, busy, waiting)}
     if unknown := set(sys.argv[1:]) - parts.keys():
         sys.exit(f"no benchmark {', '.join(unknown)}: there are {', '.join(parts)}")
+    if os.path.isdir("/dev/shm"):  # Redis waits for no disk either
+        tempfile.tempdir = "/dev/shm"
     with tenure.testing.server() as address:
         for wanted in sys.argv[1:] or parts:
             parts[wanted](address)
