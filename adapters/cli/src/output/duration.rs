@@ -22,6 +22,21 @@ pub(crate) fn format_duration(millis: u64) -> String {
     }
 }
 
+/// A statistic. Below ten units it has tenths, without which it could lose half of its value.
+pub(crate) fn format_measured_duration(millis: u64) -> String {
+    let (tenths, unit) = match millis {
+        1_000..10_000 => (millis / 100, "s"),
+        120_000..600_000 => (millis / 6_000, "min"),
+        7_200_000..36_000_000 => (millis / 360_000, "h"),
+        345_600_000..864_000_000 => (millis / 8_640_000, "d"),
+        _ => return format_duration(millis),
+    };
+    match tenths % 10 {
+        0 => format_duration(millis),
+        digit => format!("{}.{digit} {unit}", tenths / 10),
+    }
+}
+
 /// A duration that a user has set, in the largest unit that loses nothing.
 pub(crate) fn format_exact_duration(millis: u64) -> String {
     let units = [(3_600_000, "h"), (60_000, "min"), (1_000, "s")];
@@ -45,6 +60,16 @@ pub(crate) fn format_duration_rounded_up(millis: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::{format_duration, format_duration_rounded_up, format_exact_duration};
+
+    #[test]
+    fn small_statistics_have_tenths() {
+        let times =
+            [999, 1_000, 1_950, 19_500, 174_000, 9_000_000].map(super::format_measured_duration);
+        assert_eq!(
+            times,
+            ["999 ms", "1 s", "1.9 s", "19 s", "2.9 min", "2.5 h"]
+        );
+    }
 
     #[test]
     fn times_are_printed_for_people() {

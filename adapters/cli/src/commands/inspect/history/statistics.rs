@@ -7,7 +7,7 @@ use super::rows::{RowPrinter, format_row_lock, format_row_user};
 use super::table::{Column, ColumnKind};
 use super::{HistoryArgs, HistoryFormat};
 use crate::connect::http::{self, percent_encode};
-use crate::output::duration::{format_duration, format_optional_duration};
+use crate::output::duration::format_measured_duration;
 use crate::output::exit::Exit;
 use crate::output::print::{print_line, print_lines};
 use crate::output::response_reader::{array_or_empty, safe_json_text};
@@ -127,7 +127,7 @@ async fn describe_backlog(args: &HistoryArgs) -> Option<String> {
     let resource = format!("queues?selector={selector}&stale={}", args.freshness.stale);
     let path = http::zone_path(&args.service, &resource).await;
     let queue = &http::get(&args.service, &path).await.ok()?["queues"][0];
-    let age = format_duration(queue["oldest_ms"].as_u64()?);
+    let age = format_measured_duration(queue["oldest_ms"].as_u64()?);
     Some(format!(
         "unfinished {} waiting, {} taken; the oldest is {age} old",
         queue["depth"], queue["taken"]
@@ -147,8 +147,8 @@ fn format_refusal_counts(found: &Value) -> Option<String> {
 }
 
 fn format_overlap(found: &Value, name: &str) -> Option<String> {
-    let total = format_duration(found["overlap"][name]["total_ms"].as_u64()?);
-    let longest = format_duration(found["overlap"][name]["longest_ms"].as_u64()?);
+    let total = format_measured_duration(found["overlap"][name]["total_ms"].as_u64()?);
+    let longest = format_measured_duration(found["overlap"][name]["longest_ms"].as_u64()?);
     Some(format!("{name:<10} {total} in all, longest {longest}"))
 }
 
@@ -163,7 +163,7 @@ fn format_utilisation(found: &Value) -> Option<String> {
 
 /// `None` if the server is too old to count them.
 fn format_failed_waits(found: &Value) -> Option<String> {
-    let longest = format_optional_duration(found["failed_wait_ms"]["max"].as_u64());
+    let longest = format_millis(&found["failed_wait_ms"]["max"]);
     Some(match found["failed_waits"].as_u64()? {
         0 => "0".to_owned(),
         count => format!(
@@ -173,9 +173,14 @@ fn format_failed_waits(found: &Value) -> Option<String> {
     })
 }
 
+fn format_millis(millis: &Value) -> String {
+    millis
+        .as_u64()
+        .map_or_else(|| "-".to_owned(), format_measured_duration)
+}
+
 fn format_durations(durations: &Value) -> String {
-    let [median, p99, max] =
-        ["median", "p99", "max"].map(|it| format_optional_duration(durations[it].as_u64()));
+    let [median, p99, max] = ["median", "p99", "max"].map(|it| format_millis(&durations[it]));
     format!("median {median}, p99 {p99}, longest {max}")
 }
 
@@ -188,7 +193,7 @@ fn lock_columns() -> Vec<Column> {
         ("WAITS", ColumnKind::Fixed(|row| row["waits"].to_string())),
         (
             "TOTAL",
-            ColumnKind::Fixed(|row| format_optional_duration(row["waited_ms"].as_u64())),
+            ColumnKind::Fixed(|row| format_millis(&row["waited_ms"])),
         ),
     ];
     columns.map(|(head, kind)| Column { head, kind }).into()
