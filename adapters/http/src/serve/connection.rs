@@ -134,14 +134,21 @@ impl Connection {
         async move {
             drop(unstarted);
             let mut unread = None;
-            let request = request.map(|body| match is_http2 && !body.is_end_stream() {
-                true => UnreadBody::watch(body, &mut unread),
-                false => Body::new(body),
+            let request = request.map(|body| match body.is_end_stream() {
+                true => Body::new(body),
+                false => UnreadBody::watch(body, &mut unread),
             });
             // Boxed, since the task of an HTTP/2 stream would keep this room until its body ends.
             let mut answer = Box::pin(router.serve(request, source)).await;
-            if let Some(unread) = unread {
-                unread.discard();
+            match unread {
+                Some(unread) if is_http2 => unread.discard(),
+                // Hyper may close the connection, but does not say so (RFC 9112, section 9.6).
+                Some(unread) if answer.status() >= StatusCode::BAD_REQUEST => {
+                    answer
+                        .headers_mut()
+                        .extend(unread.is_left().then_some((CONNECTION, CLOSE)));
+                }
+                _ => {}
             }
             if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
                 is_upgraded.store(true, Ordering::Relaxed);

@@ -296,3 +296,21 @@ fn a_failure_in_a_zone_is_told_whole() {
         assert!(body["request"].is_string(), "{body}");
     });
 }
+
+#[test]
+fn a_refusal_that_leaves_a_body_unread_announces_the_end_of_the_connection() {
+    test(async {
+        let world = World::real().await;
+        let address = serve_at_free_port(&world).await;
+        for (path, length, status) in [(LOCK, 70_000, 413), ("/v1/none", 9, 404), (LOCK, 1, 400)] {
+            let mut stream = Stream::connect(address).await.expect("it listens");
+            let request = format!(
+                "POST {path} HTTP/1.1\r\nHost: localhost\r\nContent-Length: {length}\r\n\r\n{{"
+            );
+            send_text(&mut stream, &request).await;
+            let head = read_until(&mut stream, |it| it.contains("\r\n\r\n")).await;
+            assert!(head.starts_with(&format!("HTTP/1.1 {status}")), "{head}");
+            assert_eq!(head.contains("connection: close"), length > 1, "{head}");
+        }
+    });
+}

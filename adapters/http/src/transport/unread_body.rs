@@ -1,4 +1,4 @@
-//! Reads the rest of an HTTP/2 request that was refused before its body was read.
+//! Notices a request that was refused before its body was read. With HTTP/2, reads the rest.
 //!
 //! If such a body is dropped, hyper resets the stream after the answer. RFC 9113, 8.1, allows that,
 //! but curl 7.88 then discards the answer. HTTP/1 has `SharedSocket::linger` for the same purpose.
@@ -26,6 +26,10 @@ impl UnreadBody {
         let (sender, receiver) = oneshot::channel();
         *unread = Some(Self(receiver));
         Body::new(WatchedBody(Some(Unfinished { body, sender })))
+    }
+
+    pub(crate) fn is_left(mut self) -> bool {
+        self.0.try_recv().is_ok()
     }
 
     /// Reads and drops what is left, in the background.
