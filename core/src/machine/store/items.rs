@@ -8,6 +8,7 @@ use super::zone_quota_usage::ZoneCounts;
 use crate::base::collections::hash_index::NameHasher;
 use crate::base::collections::named_table::NamedTable;
 use crate::base::collections::record_table::{Ref, Table};
+use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::SELECTORS_MAX;
@@ -224,11 +225,12 @@ impl Items {
         queue: &'a WorkQueue,
         groups: &[Ref<ChannelGroup>],
         required: &[RawPair<'_>],
+        level: Level,
         walk: ChannelWalk,
     ) -> impl Iterator<Item = Ref<Item>> + use<'a> {
         let parked = groups.iter().filter_map(|at| self.parked.get(&at.raw()));
         let sets = [&queue.ungrouped].into_iter().chain(parked);
-        let lists = sets.flat_map(|set| set.candidates(required));
+        let lists = sets.flat_map(|set| set.candidates(required, level));
         let mut walks: Vec<_> = lists.map(|list| list.walk(walk)).collect();
         let mut heads = BinaryHeap::new();
         let mut to_advance = 0..walks.len();

@@ -330,7 +330,7 @@ impl Machine {
         };
         for at in self
             .items
-            .walk_ready_channels(queue, &groups, &required, walk)
+            .walk_ready_channels(queue, &groups, &required, self.level, walk)
         {
             let Item { channel, marks, .. } = self.items.at(at);
             if !self.worker_accepts_channel(zone, take, channel.as_bytes()) {

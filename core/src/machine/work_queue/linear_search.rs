@@ -39,6 +39,7 @@ impl Machine {
             queue,
             &[],
             &[],
+            self.level,
             ChannelWalk {
                 order,
                 start_hash: first,

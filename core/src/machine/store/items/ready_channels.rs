@@ -6,6 +6,7 @@
 
 use super::ordered_channels::{NextItem, OrderedChannels};
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::hash::{hash64, hash64_seeded};
 use crate::base::lock_name_pairs::{QUEUE_NAME, RawPair};
 use crate::machine::work_queue::Item;
@@ -14,30 +15,41 @@ use smallvec::SmallVec;
 
 /// Each indexed pair takes about 200 bytes, and time whenever its channel moves. Channels with more pairs
 /// are in one list, through which all workers go.
-const INDEXED_PAIRS_MAX: usize = 4;
+const INDEXED_PAIRS_MAX: usize = 16;
+/// That bound below level 6. Wider channels have lists of their own, so that one index serves all levels.
+const NARROW_PAIRS_MAX: usize = 4;
 
 /// The channels that a list of the index contains.
 #[derive(Clone, Copy, Debug, Eq, Ord, PartialEq, PartialOrd)]
 enum ListId {
-    /// Those with a pair of this hash.
+    /// The narrow ones with a pair of this hash.
     Pair(u64),
+    /// The other indexed ones with a pair of this hash.
+    WidePair(u64),
+    /// All that are not narrow.
+    Wide,
     TooManyPairs,
 }
 
-impl ListId {
-    /// `None` for the pair that all channels of a queue have.
-    fn for_pair(pair: RawPair<'_>) -> Option<Self> {
-        let hash = || hash64_seeded(hash64_seeded(pair.tag.into(), pair.name), pair.value);
-        (pair.name != QUEUE_NAME.as_bytes()).then(|| Self::Pair(hash()))
-    }
+/// `None` for the pair that all channels of a queue have.
+fn pair_hash(pair: RawPair<'_>) -> Option<u64> {
+    let hash = || hash64_seeded(hash64_seeded(pair.tag.into(), pair.name), pair.value);
+    (pair.name != QUEUE_NAME.as_bytes()).then(hash)
+}
 
+impl ListId {
     /// The lists that contain a channel.
     fn for_channel(channel: &[u8]) -> impl Iterator<Item = Self> {
-        let pairs = RawPair::parse_all(channel).filter_map(Self::for_pair);
-        let mut lists: SmallVec<[Self; INDEXED_PAIRS_MAX + 1]> =
+        let pairs = RawPair::parse_all(channel).filter_map(pair_hash);
+        let hashes: SmallVec<[u64; INDEXED_PAIRS_MAX + 1]> =
             pairs.take(INDEXED_PAIRS_MAX + 1).collect();
-        if lists.len() > INDEXED_PAIRS_MAX {
-            lists.fill(Self::TooManyPairs);
+        let mut lists = SmallVec::<[Self; INDEXED_PAIRS_MAX + 1]>::new();
+        if hashes.len() <= NARROW_PAIRS_MAX {
+            lists.extend(hashes.into_iter().map(Self::Pair));
+        } else if hashes.len() <= INDEXED_PAIRS_MAX {
+            lists.extend(hashes.into_iter().map(Self::WidePair).chain([Self::Wide]));
+        } else {
+            lists.extend([Self::Wide, Self::TooManyPairs]);
         }
         lists.sort_unstable();
         lists.dedup();
@@ -87,13 +99,18 @@ impl ReadyChannels {
     pub(super) fn candidates<'a>(
         &'a self,
         required: &[RawPair<'_>],
+        level: Level,
     ) -> impl Iterator<Item = &'a OrderedChannels> + use<'a> {
-        let ids = required.iter().copied().filter_map(ListId::for_pair);
-        let rarest = ids.min_by_key(|id| self.index.get(id).map(OrderedChannels::len));
-        let lists = match rarest {
-            Some(id) => [self.index.get(&id), self.index.get(&ListId::TooManyPairs)],
-            None => [Some(&self.all), None],
+        use ListId::{Pair, TooManyPairs, Wide, WidePair};
+        let list = |id| self.index.get(&id);
+        let lists_of = |hash| match level >= Level::VERSION_0_5 {
+            true => [Pair(hash), WidePair(hash), TooManyPairs].map(list),
+            false => [list(Pair(hash)), list(Wide), None],
         };
+        let choices = required.iter().copied().filter_map(pair_hash).map(lists_of);
+        let rarest =
+            choices.min_by_key(|all| all.iter().flatten().map(|it| it.len()).sum::<usize>());
+        let lists = rarest.unwrap_or([Some(&self.all), None, None]);
         lists.into_iter().flatten()
     }
 

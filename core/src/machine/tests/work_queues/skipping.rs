@@ -16,7 +16,7 @@ mod reviews;
 mod wait_timeouts;
 
 /// With two more pairs, a channel is not indexed.
-const FILLER: &str = "a=0u8, b=0u8, c=0u8";
+const FILLER: &str = "a=0u8, b=0u8, c=0u8, d=0u8, e=0u8, f=0u8, g=0u8, h=0u8, i=0u8, j=0u8, k=0u8, l=0u8, m=0u8, o=0u8, p=0u8";
 const OUTDATED: Answer = Answer::Refused(Refusal::Outdated);
 /// The most visits to records in an entry that searches.
 const ENTRY_VISITS_MAX: u64 = (40 + RELIST_VISITS as u64) * SEARCH_STEPS_MAX as u64;

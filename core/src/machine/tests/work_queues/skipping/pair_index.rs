@@ -51,7 +51,7 @@ fn the_index_changes_no_result() {
     let taken = |level, selector, order| {
         let mut world = World::at_level(level, Limits::default());
         world.load((0..18_u8).map(|n| {
-            let filler = if n % 4 == 0 { FILLER } else { "a=0u8" };
+            let filler = [FILLER, "a=0u8", "a=0u8, b=0u8, c=0u8", "a=0u8"][usize::from(n % 4)];
             push_to(&format!("{filler}, n={n}u8, tenant={}u8", n % 3), n % 2)
         }));
         let take = take_by(selector, order, 0);
@@ -70,6 +70,24 @@ fn the_index_changes_no_result() {
             let indexed = taken(Level::LATEST, selector, order);
             assert_eq!(indexed.len(), count, "{selector}");
             assert_eq!(indexed, taken(Level::VERSION_0_3, selector, order));
+            assert_eq!(indexed, taken(Level::VERSION_0_4, selector, order));
         }
+    }
+}
+
+#[test]
+fn channels_with_up_to_16_pairs_are_indexed_once_the_level_has_risen() {
+    for (others, is_indexed) in [
+        ("a=0u8, b=0u8, c=0u8, d=0u8", true),
+        (FILLER, true),
+        (&format!("{FILLER}, z=0u8"), false),
+    ] {
+        let mut world = tenants(Level::VERSION_0_4);
+        world.load((200..210).map(|n| push_to(&format!("{others}, n={n}u32"), 0)));
+        let take = take_by("n=209u32", ChannelOrder::Oldest, 0);
+        assert_eq!(world.execute(RetryIdentity::None, take.clone()), OUTDATED);
+        world.machine.level = Level::VERSION_0_5;
+        let answer = world.execute(RetryIdentity::None, take);
+        assert_eq!(matches!(answer, Answer::Granted(_)), is_indexed, "{others}");
     }
 }
