@@ -30,7 +30,7 @@ pub use admission::token_authority::{SecondKeyRole, Secrets, TokenAuthority};
 use crate::base::feature_level::Level;
 use crate::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot, Tag, ZoneId};
 use crate::base::limits;
-use crate::base::time::{ClusterTime, HostTime};
+use crate::base::time::{ClusterTime, HostTime, TimeOfDay};
 use crate::config::{Config, SharedConfig};
 use crate::machine::{self, Machine, StateScope};
 use crate::protocol::log_codec;
@@ -102,6 +102,8 @@ pub struct Node {
     authorities: Vec<String>,
     /// The agreed time at which the next API key expires.
     next_key_expiry: ClusterTime,
+    /// The same by the time of day.
+    next_key_deadline: Option<TimeOfDay>,
     signed_keys: rights::SignedKeys,
     checked_sessions: CheckedSessions,
     /// What the replica has asked for in this step. Empty between steps.
@@ -290,6 +292,7 @@ impl Node {
             tokens: TokenAuthority::new(secrets),
             authorities: Vec::new(),
             next_key_expiry: ClusterTime::ZERO,
+            next_key_deadline: None,
             signed_keys: rights::SignedKeys::new(secrets),
             checked_sessions: CheckedSessions::default(),
             effects: Vec::new(),

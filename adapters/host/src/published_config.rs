@@ -103,9 +103,10 @@ impl PublishedConfig {
             return proof.time_left_if_expiring(config.shared().rights(), clock::time_of_day());
         }
         let key = config.shared().rights().api_key_of(principal)?;
-        lock(&self.key_usage).record(key, clock::time_of_day());
+        let time = clock::time_of_day();
+        lock(&self.key_usage).record(key, time);
         let now = self.agreed_time();
-        (key.until > now && key.is_expiring_soon(now)).then(|| key.until.since(now))
+        Some(key.time_left(now, time)).filter(|it| !it.is_zero() && key.is_expiring_soon(now, time))
     }
 
     /// When each API key was last used, as far as this server knows.
@@ -163,7 +164,7 @@ impl PublishedConfig {
         {
             return signer.authenticate(proof, rights, clock::time_of_day());
         }
-        rights.authenticate(principal, now)
+        rights.authenticate(principal, now, clock::time_of_day())
     }
 
     /// The latest agreed time that this server has heard.

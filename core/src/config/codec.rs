@@ -3,6 +3,7 @@
 //! ```text
 //! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory  extension
 //!           removed-zones  key-warnings  frozen-until  election-timeout  tunnel  key-revisions  withdrawn-keys  trust-rules
+//!           key-deadlines
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -55,7 +56,7 @@ const VERSION_GROUPS: u8 = 6;
 const VERSION_EXTENSION: u8 = 7;
 /// The version without the election timeout.
 const VERSION_FREEZE: u8 = 8;
-/// The version without the tunnel, the revisions of API keys, withdrawn keys and trust rules.
+/// The version without the tunnel, the revisions and deadlines of API keys, withdrawn keys and trust rules.
 const VERSION_TIMEOUT: u8 = 9;
 const VERSION: u8 = 10;
 
@@ -185,6 +186,8 @@ fn decode_later_rights<'a>(
     rights.set_withdrawn_keys(withdrawn);
     let (trust_rules, rest) = decode_since(VERSION, version, rest)?;
     rights.set_trust_rules(trust_rules);
+    let (deadlines, rest): (Vec<_>, _) = decode_since(VERSION, version, rest)?;
+    rights.set_key_deadlines(&deadlines);
     Ok(rest)
 }
 
@@ -242,6 +245,7 @@ impl SharedConfig {
             bytes.extend(serialize(&self.rights.key_revisions()));
             bytes.extend(serialize(&self.rights.withdrawn_keys()));
             bytes.extend(serialize(&self.rights.trust_rules()));
+            bytes.extend(serialize(&Vec::from_iter(self.rights.key_deadlines())));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -327,6 +331,7 @@ impl SharedConfig {
         let mut made = self.history.iter().map(|past| &past.change);
         if self.tunnel.is_some()
             || self.rights.has_revised_key()
+            || self.rights.key_deadlines().any(|it| it.is_some())
             || !self.rights.trust_rules().is_empty()
             || !self.rights.withdrawn_keys().is_empty()
             || made.clone().any(Change::needs_level_6)

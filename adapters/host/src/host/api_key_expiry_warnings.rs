@@ -42,13 +42,16 @@ impl KeyExpiryWarnings {
         self.config_version = mark;
         let usage = usage();
         let time_of_day = clock::time_of_day();
-        let mut keys = shared
-            .rights()
-            .keys_in_use(view.time, |key| usage.is_in_use(key, time_of_day));
-        let first = keys.iter().map(|key| key.until).min();
-        let first = first.map(|until| clock::since_1970() + until.since(view.time));
+        let mut keys = shared.rights().keys_in_use(view.time, time_of_day, |key| {
+            usage.is_in_use(key, time_of_day)
+        });
+        let first = keys
+            .iter()
+            .map(|key| key.time_left(view.time, time_of_day))
+            .min();
+        let first = first.map(|left| clock::since_1970() + left);
         ends.set(to_gauge_value(first.unwrap_or_default().as_secs()));
-        keys.retain(|key| key.is_expiring_soon(view.time));
+        keys.retain(|key| key.is_expiring_soon(view.time, time_of_day));
         soon.set(to_gauge_value(keys.len()));
         if view.role != "leader" {
             return;
@@ -59,7 +62,8 @@ impl KeyExpiryWarnings {
             let last = last.filter(|last| now.since(*last) < DAY);
             warned_at.insert(key.hash, last.unwrap_or(now));
             if last.is_none() {
-                let (user, days) = (&key.user, key.until.since(view.time).as_secs() / 86_400);
+                let user = &key.user;
+                let days = key.time_left(view.time, time_of_day).as_secs() / 86_400;
                 let act = format!("tenure user key {}", shell_quote(user));
                 tracing::warn!(
                     user,

@@ -90,7 +90,7 @@ documents! {
         /// It has expired, and a client has sent it since then, in the last eight days.
         refused?: bool = facts.usage.is_sent_after_expiry(key, facts.now, facts.time_of_day),
         /// The time until the key expires. 0 if it has expired.
-        remaining_ms: u64 = millis(key.until.since(facts.now)),
+        remaining_ms: u64 = millis(key.time_left(facts.now, facts.time_of_day)),
         /// The key is in the last third of its life and its last 30 days. If its user has a newer one that lasts
         /// longer, it must also have been used in the last eight days.
         ends_soon?: bool,
@@ -167,12 +167,12 @@ fn visible_zones(shared: &SharedConfig, name: &str) -> Vec<String> {
 fn user_bodies<'a>(shared: &'a SharedConfig, facts: &KeyFacts) -> Vec<UserBody<'a>> {
     let ending = shared
         .rights()
-        .keys_in_use(facts.now, |key| {
+        .keys_in_use(facts.now, facts.time_of_day, |key| {
             facts.usage.is_in_use(key, facts.time_of_day)
         })
         .into_iter();
     let ending = ending
-        .filter(|key| key.is_expiring_soon(facts.now))
+        .filter(|key| key.is_expiring_soon(facts.now, facts.time_of_day))
         .map(|key| key.hash);
     let ending: BTreeSet<KeyHash> = ending.collect();
     let mut users = BTreeMap::new();

@@ -46,7 +46,7 @@ impl KeyUsage {
         now: TimeOfDay,
     ) -> bool {
         self.idle_time(key, now)
-            .is_some_and(|it| it < IN_USE_FOR.min(agreed.since(key.until)))
+            .is_some_and(|it| it < IN_USE_FOR.min(key.time_since_expiry(agreed, now)))
     }
 
     /// Adds what another server knows.

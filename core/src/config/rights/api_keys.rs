@@ -7,7 +7,7 @@ use super::indexed_list::Indexed;
 use super::{KeyHash, Rights};
 use crate::base::feature_level::Level;
 use crate::base::limits::WITHDRAWN_KEYS_MAX;
-use crate::base::time::ClusterTime;
+use crate::base::time::{ClusterTime, TimeOfDay};
 use crate::config::{ChangeConflict, SharedConfig};
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -30,6 +30,10 @@ pub struct ApiKeyRecord {
     /// so only this shows another group that the key was extended.
     #[serde(skip)]
     pub(in crate::config) revision: u32,
+    /// The time of day at which it expires at the latest, since agreed time stands still in an outage;
+    /// stored likewise. Keys from below level 6 have none.
+    #[serde(skip)]
+    pub(super) deadline: Option<TimeOfDay>,
 }
 
 impl Indexed for ApiKeyRecord {
@@ -85,6 +89,7 @@ impl Rights {
             until,
             warning_secs: None,
             revision: 0,
+            deadline: None,
         });
     }
 

@@ -1,7 +1,7 @@
 //! The identity of a client, as far as the client proved it.
 
 use super::{ApiKeyRecord, ROOT, Rights, SERVER, SignedProof};
-use crate::base::time::ClusterTime;
+use crate::base::time::{ClusterTime, TimeOfDay};
 use core::fmt;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
@@ -143,11 +143,12 @@ impl Rights {
         self.find_api_key(hash)
     }
 
-    /// The user that has proved this identity, at the agreed time `now`. Only a `KeySigner` accepts a signed key.
+    /// The user that has proved this identity, at the agreed time `now` and this time of day. Only a `KeySigner` accepts a signed key.
     pub fn authenticate(
         &self,
         principal: Principal,
         now: ClusterTime,
+        time: TimeOfDay,
     ) -> Result<User<'_>, Unauthenticated> {
         let hash = match principal {
             Principal::Local => return Ok(User::Local),
@@ -160,8 +161,8 @@ impl Rights {
             Principal::Signed(_) => return Err(Unauthenticated::UnknownKey),
         };
         let key = self.find_api_key(hash).ok_or(Unauthenticated::UnknownKey)?;
-        if key.until <= now {
-            let ago = now.since(key.until);
+        if key.time_left(now, time).is_zero() {
+            let ago = key.time_since_expiry(now, time);
             return Err(Unauthenticated::Expired { ago });
         }
         Ok(User::Named(&key.user))

@@ -6,6 +6,7 @@ use crate::base::limits::{
     ZONES_MAX,
 };
 use crate::base::time::ClusterTime;
+use crate::base::time::TimeOfDay;
 use crate::config::{Change, FormError, Member, Policy, Quota, Refused, SharedConfig, Zone};
 use alloc::string::ToString;
 use alloc::{format, vec};
@@ -187,7 +188,11 @@ fn a_caller_is_identified_by_its_credentials() {
     let until = shared.rights().keys()[0].until;
     let before = ClusterTime::from_nanos(until.as_nanos() - 1);
     let of = |key: &str| Principal::Key(KeyHash::of(key));
-    let user = |principal, now| shared.rights().authenticate(principal, now);
+    let user = |principal, now| {
+        shared
+            .rights()
+            .authenticate(principal, now, TimeOfDay::ZERO)
+    };
     assert_eq!(user(of("k1"), before), Ok(User::Named("ci")));
     assert_eq!(user(of("k2"), before), Err(Unauthenticated::UnknownKey));
     assert_eq!(user(Principal::Local, before), Ok(User::Local));
@@ -402,8 +407,10 @@ fn a_key_in_use_is_one_that_has_not_ended_and_that_no_newer_one_replaces() {
     add("bob", "bob's first", 365);
     add("bob", "bob's second", 40);
     let ends = |now| {
-        let keys = rights.keys_in_use(now, |_| false).into_iter();
-        keys.filter(|key| key.is_expiring_soon(now))
+        let keys = rights
+            .keys_in_use(now, TimeOfDay::ZERO, |_| false)
+            .into_iter();
+        keys.filter(|key| key.is_expiring_soon(now, TimeOfDay::ZERO))
             .map(|key| key.hash)
             .collect::<Vec<_>>()
     };

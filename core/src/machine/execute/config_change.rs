@@ -28,6 +28,9 @@ impl Machine {
                     if self.level >= Level::VERSION_0_4 {
                         next.set_warning_of_new_key(&self.shared, self.stamp);
                     }
+                    if self.level >= Level::VERSION_0_5 {
+                        next.set_deadline_of_new_key(&self.shared, |it| self.time_of_day(it));
+                    }
                     self.install_config(next, self.stamp);
                     self.record_config_change(&command.principal);
                     self.continue_claim_recheck();

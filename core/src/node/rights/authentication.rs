@@ -43,7 +43,8 @@ impl Node {
             }
         }
         let rights = self.machine.shared_config().rights();
-        rights.authenticate(principal, self.agreed_time())
+        let time = self.local_time_of_day().unwrap_or_default();
+        rights.authenticate(principal, self.agreed_time(), time)
     }
 
     /// The name for the audit log, if a refused key proves one.

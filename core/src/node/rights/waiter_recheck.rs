@@ -15,7 +15,11 @@ use alloc::vec::Vec;
 impl Node {
     /// Refuses the callers that wait with an API key which has expired. No entry marks that moment.
     pub(in crate::node) fn reauthorize_on_api_key_expiry(&mut self) {
-        if self.take_due_signed_key_expiries() || self.next_key_expiry <= self.agreed_time() {
+        if self.take_due_signed_key_expiries()
+            || self.next_key_expiry <= self.agreed_time()
+            || self.next_key_deadline.is_some()
+                && self.next_key_deadline <= self.local_time_of_day()
+        {
             self.reauthorize_waiters();
         }
     }
@@ -27,6 +31,12 @@ impl Node {
         let rights = self.machine.shared_config().rights();
         let next = rights.next_api_key_expiry(self.agreed_time());
         self.next_key_expiry = next.unwrap_or(ClusterTime::MAX);
+        let time = self.local_time_of_day();
+        self.next_key_deadline = rights
+            .key_deadlines()
+            .filter(|it| *it > time)
+            .min()
+            .flatten();
         self.check_all_watchers();
         self.pending.mark_rights_unchecked();
         self.continue_reauthorizing();

@@ -114,7 +114,9 @@ impl Scrape {
         self.gauge("tenure_requires_keys", help, keyring.cluster.is_some());
         let now = state.config.agreed_time();
         let rights = shared.rights();
-        let users = rights.users_without_working_key(now, |key| !keyring.has_revoked(key.hash));
+        let users = rights.users_without_working_key(now, clock::time_of_day(), |key| {
+            !keyring.has_revoked(key.hash)
+        });
         let help = "Users whose API keys have all expired, or belong to a dropped token key.";
         self.gauge("tenure_users_without_key", help, users.len() as f64);
         let help = "Expired API keys that clients have sent to this server in the last eight days.";

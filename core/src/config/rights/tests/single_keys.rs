@@ -63,6 +63,7 @@ fn a_key_is_extended_for_its_own_user_only() {
             .authenticate(
                 Principal::Key(KeyHash::of("k")),
                 ClusterTime::ZERO.plus(DAY),
+                TimeOfDay::ZERO,
             )
             .is_ok()
     };
@@ -87,7 +88,9 @@ fn a_replaced_key_is_in_use_for_eight_days_after_any_server_has_seen_it() {
     let count = |today| {
         shared
             .rights
-            .keys_in_use(ClusterTime::ZERO, |it| usage.is_in_use(it, day(today)))
+            .keys_in_use(ClusterTime::ZERO, day(today), |it| {
+                usage.is_in_use(it, day(today))
+            })
             .len()
     };
     assert_eq!([count(10), count(11)], [2, 1]);
