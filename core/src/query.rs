@@ -7,9 +7,9 @@ use crate::config::PermittedLocks;
 pub use crate::machine::limit::LimitView;
 pub use crate::machine::work_queue::{ItemFailure, ItemState, ItemView, QueueView};
 pub use crate::machine::{
-    BlockedView, BlockerView, Claimant, DetailedEventPage, DryRun, EventPage, HolderView,
-    LockEvent, LockView, MetadataView, PositionView, RequestState, SessionView, SetAsideReason,
-    TaintedPrefix, Verdict, WaiterNames, WaiterView, WaitingView, ZoneUsage,
+    BlockedView, BlockerView, Claimant, DetailedEventPage, DryRun, EventPage, HeldBy, HolderView,
+    LockEvent, LockView, MetadataView, PositionView, PrefixUsage, RequestState, SessionView,
+    SetAsideReason, TaintedPrefix, Verdict, WaiterNames, WaiterView, WaitingView, ZoneUsage,
 };
 use crate::machine::{Machine, ReadBudget};
 pub use crate::protocol::history_record::Claim;

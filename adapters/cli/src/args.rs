@@ -8,10 +8,9 @@ use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 use std::time::Duration;
 use tenure_client::settings::is_blank;
-use tenure_client::{Key, Order, Selector, Tags};
+use tenure_client::{HeldBy, Key, Order, Selector, Tags};
 use tenure_core::base::limits::TTL_MS_MAX;
 use tenure_core::base::value_parsers::trim_pasted_value;
-use tenure_server::bodies::LockBody;
 use tenure_server::typed_time::TypedTime;
 
 pub(crate) use error_hints::add_hint;
@@ -271,6 +270,9 @@ pub(crate) struct ReleaseArgs {
     /// ttl ends first.
     #[arg(long, value_name = "TIME", value_parser = parse_min_hold_time, conflicts_with = "to")]
     pub(crate) at_least: Option<Duration>,
+    /// With --owner, exit with 74 if that owner does not hold the lock. Use it to learn that a lock was lost.
+    #[arg(long, requires = "owner", hide_short_help = true)]
+    pub(crate) strict: bool,
     #[command(flatten)]
     pub(crate) trial: DryRunArgs,
     #[command(flatten)]
@@ -344,7 +346,7 @@ pub(crate) struct LsArgs {
     pub(crate) view: ServiceOutputArgs,
 }
 
-/// Selects locks by one of their first 100 holders.
+/// Selects locks by one of their holders.
 #[derive(Debug, Args)]
 pub(crate) struct HeldByArgs {
     /// Only locks held under this owner, to list someone's bookings.
@@ -356,12 +358,11 @@ pub(crate) struct HeldByArgs {
 }
 
 impl HeldByArgs {
-    /// Whether a lock is listed.
-    pub(crate) fn selects(&self, lock: &LockBody) -> bool {
-        let fits = |wanted: &Option<String>, name: &str| wanted.iter().all(|it| it == name);
-        let mut holders = lock.holders.iter();
-        self.owner.is_none() && self.user.is_none()
-            || holders.any(|it| fits(&self.user, &it.user) && fits(&self.owner, &it.owner))
+    pub(crate) fn filter(&self) -> HeldBy {
+        let mut filter = HeldBy::default();
+        filter.owner.clone_from(&self.owner);
+        filter.user.clone_from(&self.user);
+        filter
     }
 }
 

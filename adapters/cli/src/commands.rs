@@ -197,6 +197,7 @@ impl CliCommand {
     pub(crate) fn handles_stop_signals(&self) -> bool {
         match self {
             Self::Serve(_) | Self::Lock(_) | Self::Work(_) | Self::Bench(_) => true,
+            Self::Acquire(args) => !args.attached && !args.when_free,
             Self::Top(_) => std::io::stdout().is_terminal(),
             _ => false,
         }

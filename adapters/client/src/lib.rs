@@ -85,9 +85,9 @@ pub use tenure_core::protocol::tag_edit::TagEdit;
 pub use tenure_core::protocol::tags::Tags;
 pub use tenure_core::query::{
     ChannelOrder, Claim, Claimant, DetailedEventPage, EventId, EventPage, EventQuery, Group,
-    HolderView, ItemFailure, ItemState, ItemView, LimitQuery, LimitView, Listing, LockEvent,
-    LockEventKind, LockView, MetadataView, Order, Page, Paging, PositionView, QueueView, RowPage,
-    Scope, Selector, SelectorError, TaintedPrefix, Verdict, WaiterView,
+    HeldBy, HolderView, ItemFailure, ItemState, ItemView, LimitQuery, LimitView, Listing,
+    LockEvent, LockEventKind, LockView, MetadataView, Order, Page, Paging, PositionView, QueueView,
+    RowPage, Scope, Selector, SelectorError, TaintedPrefix, Verdict, WaiterView,
 };
 pub use tenure_core::wire::client::{Rejection, ServerRow};
 pub use tenure_core::wire::codes;

@@ -50,6 +50,7 @@ pub struct LockRequest {
     overlaps: bool,
     value: Option<Bytes>,
     owner: Option<Bytes>,
+    required_limits: Vec<String>,
     at_least_ms: Option<u64>,
     /// The labels of a pool, whose locks replace `key`.
     pool: Option<Selector>,
@@ -84,6 +85,7 @@ impl LockRequest {
             overlaps: false,
             value: None,
             owner: None,
+            required_limits: Vec::new(),
             at_least_ms: None,
             pool: None,
             count: 1,
@@ -221,6 +223,13 @@ impl LockRequest {
     /// key, on which [`Guard::write`] writes; [`Client::write`] writes on any lock.
     pub fn limits(mut self, pairs: &Key, permits: u32) -> Self {
         self.extra_locks.push((pairs.limited(permits), None));
+        self
+    }
+
+    /// Fails with `codes::NO_SUCH_LIMIT` unless this limit applies to the claim's pairs, so that a
+    /// misspelled pair cannot bypass it. May be repeated. Servers before version 0.5 refuse the claim.
+    pub fn require_limit(mut self, name: &str) -> Self {
+        self.required_limits.push(name.to_owned());
         self
     }
 
@@ -435,11 +444,13 @@ impl LockRequest {
 
     fn into_acquire_request(self) -> Result<Acquire, Error> {
         let life = self.effective_lifetime()?;
+        let required = &self.required_limits;
         let parts = self.lock_set()?;
         Ok(Acquire {
             any: self.first_index,
             pool: self.sent_pool,
             owner: self.owner,
+            required_limits: (!required.is_empty()).then(|| required.join(",").into()),
             count: (self.count != 1).then_some(self.count),
             wait_ms: millis(self.wait),
             holder: self.holder,

@@ -11,8 +11,8 @@ use tenure_core::client::ClientCall;
 use tenure_core::node::input::{ClientRequest, Query, Verify, Watch, WatchTarget};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{
-    DetailedEventPage, EventId, EventPage, EventQuery, Listing, LockView, Page, PositionView,
-    Scope, Verdict,
+    DetailedEventPage, EventId, EventPage, EventQuery, HeldBy, Listing, LockView, Page,
+    PositionView, Scope, Verdict,
 };
 use tenure_core::wire::client::{ServerMessage, ServerRow};
 
@@ -112,6 +112,22 @@ impl Client {
     /// No server answered.
     pub async fn list(&self, listing: Listing) -> Result<Seen<Page>, Error> {
         seen!(self, ClientRequest::Read(Query::List(listing)), Locks)
+    }
+
+    /// Like [`Self::list`] or [`Self::list_stale`], for the locks with such a holder. Each view shows that
+    /// holder. A server before version 0.5 also lists all other locks, so check with [`HeldBy::matches`].
+    ///
+    /// # Errors
+    ///
+    /// No server answered.
+    pub async fn list_held_by(
+        &self,
+        listing: Listing,
+        held_by: HeldBy,
+        is_stale: bool,
+    ) -> Result<Seen<Page>, Error> {
+        let query = Query::list_held_by(listing, held_by);
+        seen!(self, query.into_request(is_stale), Locks)
     }
 
     /// A page of locks as one server knows them. See [`Self::inspect_stale`].

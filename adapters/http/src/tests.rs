@@ -30,6 +30,7 @@ mod metrics;
 mod names_in_query;
 mod openapi;
 mod operators;
+mod owners;
 mod pool_retries;
 mod pools;
 mod proxies;

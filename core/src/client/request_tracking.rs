@@ -631,6 +631,8 @@ fn find_invalid_argument(client_call: &ClientCall) -> Option<&'static str> {
             Some("the lock delay is longer than 60 s")
         } else if let Some(Err(reason)) = acquire.owner.as_ref().map(|it| check_owner_name(it)) {
             Some(reason)
+        } else if let Err(reason) = acquire.check_required_limits() {
+            Some(reason)
         } else {
             (acquire.priority > PRIORITY_MAX).then_some("the priority is above 9")
         };

@@ -17,7 +17,7 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::PERMITS_MAX;
 use crate::base::lock_name_pairs::RawPair;
 use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as QuotaTable};
-use crate::protocol::command::{Command, Mode};
+use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_pair_text};
 use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::lock_set::Part;
@@ -129,6 +129,24 @@ impl Machine {
             Part { key, mode }
         });
         Ok(counters.collect())
+    }
+
+    /// Refuses a claim unless each limit that it requires applies to it, itself or through an override.
+    pub(super) fn check_required_limits_apply(
+        &self,
+        zone: ZoneId,
+        claim: &Acquire,
+    ) -> Result<(), Refusal> {
+        if claim.required_limits.is_none() {
+            return Ok(());
+        }
+        let pairs = claim.parts.last().key.as_bytes();
+        let applying = self.limit_store.find_applicable(zone, pairs, self.level)?;
+        let is_missing = |name: &&str| applying.iter().all(|it| *it.limit.name != **name);
+        match claim.required_limit_names().find(is_missing) {
+            Some(name) => Err(Refusal::LimitNotApplicable { name: name.into() }),
+            None => Ok(()),
+        }
     }
 
     /// The refusal of a claim that does not get its permits of a counter.

@@ -80,6 +80,7 @@ pub(super) use items::{
 pub(super) use limits::LimitStore;
 pub(super) use locks::Locks;
 pub(super) use metadata::Metadata;
+pub use metadata::PrefixUsage;
 pub(super) use request_outcomes::RequestOutcomes;
 pub(super) use sessions::Sessions;
 pub(super) use tickets::Tickets;

@@ -5,7 +5,7 @@ use super::lock::metadata::MetadataView;
 use super::lock::taints::TaintedPrefix;
 use super::store::records::{Grant, Hold, Lock, LockMetadata, QueueEntry, Ticket};
 use super::store::wait_queue_tree;
-use super::{HolderSearches, Machine, len_to_u64};
+use super::{HolderSearches, Machine, PrefixUsage, len_to_u64};
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
 use crate::base::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
@@ -84,7 +84,7 @@ pub struct HolderView {
 }
 
 /// How much a zone uses of what quotas limit.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ZoneUsage {
     /// Locks that are held or waited for. Each counts once for each holder and each waiting claim.
     pub locks: u64,
@@ -92,6 +92,8 @@ pub struct ZoneUsage {
     pub tickets: u64,
     /// Sessions.
     pub sessions: u64,
+    /// The prefix with the most data, if the room for data on locks is nearly full.
+    pub crowded_by: Option<PrefixUsage>,
     /// Its highest fence, if it is known to have nothing that a client could miss.
     pub(crate) fence_if_empty: Option<Fence>,
 }
@@ -179,6 +181,12 @@ impl Machine {
         self.locks.len()
     }
 
+    /// The prefix with the most data, if the zone has used nine tenths of its room for data on locks.
+    pub(crate) fn largest_metadata_prefix(&self, zone: ZoneId) -> Option<PrefixUsage> {
+        self.metadata
+            .largest_prefix(zone, self.limits.metadata_bytes / 10 * 9)
+    }
+
     /// What each zone uses, ordered by zone number.
     pub fn zone_usage(&self) -> Vec<ZoneUsage> {
         let used = |zone: &ZoneId| ZoneUsage {
@@ -187,6 +195,7 @@ impl Machine {
             ),
             tickets: len_to_u64(self.waiting_usage(*zone).tickets),
             sessions: len_to_u64(self.sessions.open_count_in(*zone)),
+            crowded_by: self.largest_metadata_prefix(*zone),
             fence_if_empty: self.fence_if_empty(*zone),
         };
         self.shared.zones().keys().map(used).collect()

@@ -3,7 +3,6 @@
 use super::Node;
 use super::output::{Failure, HaltReason, OperatorEvent, Output, Reply};
 use super::pending_commands::{AbandonedTicket, ProposedCommand, ReplyTo, needs_offer_for_retry};
-use super::rights::redact_refusal;
 use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, Tag, TicketId, ZoneId};
 use crate::entry::Entry;
@@ -218,7 +217,12 @@ impl Node {
                     },
                     QUEUED_CLAIM_REQUEST,
                 );
-                self.reply_with_log_answer((slot, waiters.zone), tag, request, answer.clone());
+                let mut answer = answer.clone();
+                if let Answer::Refused(refusal) = &mut answer {
+                    let visible = self.visible_locks(&identity, waiters.zone);
+                    self.adapt_refusal(refusal, waiters.zone, &visible);
+                }
+                self.reply_with_log_answer((slot, waiters.zone), tag, request, answer);
             }
         }
         if let (Some(client), Some(grant), false) = (undelivered, granted, is_delivered) {
@@ -250,7 +254,8 @@ impl Node {
             return self.repropose_late_command(tag, waiting);
         }
         if let Answer::Refused(refusal) = &mut answer {
-            redact_refusal(refusal, &self.visible_locks(&caller.identity, caller.zone));
+            let visible = self.visible_locks(&caller.identity, caller.zone);
+            self.adapt_refusal(refusal, caller.zone, &visible);
         }
         self.attach_session_connection(caller.zone, tag, &answer);
         if let Answer::Queued { ticket, .. } | Answer::Offered { ticket } = &answer {

@@ -21,8 +21,8 @@ use crate::protocol::schema::schema;
 use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
 use crate::query::{
-    EventQuery, Group, HistoryQuery, ItemQuery, ItemState, LimitQuery, Listing, LockSearch, Paging,
-    PoolSearch, SessionQuery, TicketQuery,
+    EventQuery, Group, HeldBy, HistoryQuery, ItemQuery, ItemState, LimitQuery, Listing, LockSearch,
+    Paging, PoolSearch, SessionQuery, TicketQuery,
 };
 pub use crate::replica::leader_fitness::DiskSpace;
 use crate::replica::message::Message;
@@ -407,6 +407,14 @@ pub enum Query {
 }
 
 impl Query {
+    /// The list of the locks with such a holder.
+    pub fn list_held_by(listing: Listing, held_by: HeldBy) -> Self {
+        match held_by == HeldBy::default() {
+            true => Self::List(listing),
+            false => Self::Search(Box::new(LockSearch::new(listing, "").with_holder(held_by))),
+        }
+    }
+
     /// Whether this reads the state of a zone.
     pub(super) const fn is_of_zone(&self) -> bool {
         if let Self::Explain(command) = self {

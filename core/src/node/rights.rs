@@ -18,7 +18,6 @@ use crate::config::{
     Unauthenticated, User, Verb, check_zone_name, delegating_service_of,
 };
 use crate::machine::ClaimRef;
-use crate::protocol::answer::Refusal;
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
 use crate::protocol::tag_edit::TagEdit;
@@ -557,16 +556,6 @@ impl Node {
         };
         let is_grant = matches!(found, ClaimRef::Grant(_));
         (!is_grant || is_of_named()) && self.plan_request(by, request.clone()).is_ok()
-    }
-}
-
-/// Removes from a refusal what the client may not see. In a cycle of claims that wait for each
-/// other, only the first step is about a lock that the client named.
-pub(super) fn redact_refusal(refusal: &mut Refusal, sight: &PermittedLocks<'_>) {
-    if let Refusal::Deadlock { by } = refusal
-        && !sight.contains_all()
-    {
-        by.truncate(1);
     }
 }
 

@@ -225,6 +225,11 @@ pub enum Refusal {
     /// No claim waits under this ticket.
     #[error("there is no such ticket")]
     NoSuchTicket,
+    /// The claim to which a lock was to be transferred also waits for limits.
+    #[error(
+        "a lock can't be transferred to a claim with limits: release it, or choose another claim"
+    )]
+    TicketHasLimits,
     /// The session has expired, was closed, or never existed.
     #[error("the session is gone")]
     SessionGone,
@@ -252,6 +257,12 @@ pub enum Refusal {
     Quota {
         /// The table that is full.
         what: Table,
+    },
+    /// What a server tells its client in place of the [`Self::Quota`] of the data on locks.
+    #[error("the zone has too many {}: {advice}", Table::Cards)]
+    MetadataFull {
+        /// Where to make room.
+        advice: String,
     },
     /// The user already holds and waits for as many locks as allowed.
     #[error("{0}")]
@@ -352,6 +363,14 @@ pub enum Refusal {
     /// There is no limit or override with this name.
     #[error("there is no such limit")]
     NoSuchLimit,
+    /// A limit that the claim requires does not exist, or does not apply to its pairs.
+    #[error(
+        "no limit named {name} applies to the claim: compare the name and the pairs with the list of limits"
+    )]
+    LimitNotApplicable {
+        /// The name of that limit.
+        name: String,
+    },
     /// Another limit, or another override of the same limit, has this group and period.
     #[error("the limit {by} has this group")]
     GroupInUse {

@@ -32,7 +32,7 @@ use value_validation::{
 pub use claim::Acquire;
 pub(crate) use claim::claim_options;
 pub use retry_identity::RetryIdentity;
-pub use value_validation::{check_limit_definition, check_owner_name};
+pub use value_validation::{check_limit_definition, check_owner_name, parse_limit_names};
 pub(crate) use value_validation::{check_limit_name, check_rate_period};
 
 mod claim;
@@ -420,6 +420,7 @@ impl Acquire {
         self.parts.iter().try_for_each(|part| part.mode.check())?;
         self.check_limit_and_queue_keys().and(self.check_value())?;
         self.check_owner().and(self.check_count())?;
+        self.check_required_limits()?;
         self.check_pool().and(self.check_detached(client))?;
         let mut modes = self.parts.iter().map(|part| part.mode);
         let by_permits = modes.any(|mode| matches!(mode, Mode::Permits { .. }));

@@ -11,6 +11,7 @@ use crate::machine::work_queue::ChannelScan;
 use crate::machine::{DryRun, EventSearch, HolderSearches, Machine, ReadBudget};
 use crate::protocol::command::Command;
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::task::Poll;
@@ -40,6 +41,8 @@ pub(crate) struct QueryProgress {
     pub(super) events: Option<EventSearch>,
     pub(super) live_claims: Option<Box<LiveClaimSearch>>,
     pub(super) holders: HolderSearches,
+    /// By lock, the holder at which the search for an owner or a user stands.
+    pub(super) sought: BTreeMap<Vec<u8>, Fence>,
     pub(super) pool: PoolScan,
     channels: Option<ChannelScan>,
 }

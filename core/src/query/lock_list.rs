@@ -8,9 +8,10 @@ use super::{
 };
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::Fence;
-use crate::base::limits::PAGE_MAX;
-use crate::machine::{HolderSearches, ReadBudget, StoredLock};
+use crate::base::limits::{HOLDERS_SHOWN_MAX, PAGE_MAX};
+use crate::machine::{HeldBy, HolderSearches, ReadBudget, StoredLock};
 use crate::protocol::key::Key;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included};
 use core::task::{Poll, ready};
@@ -29,6 +30,7 @@ impl QueryReader<'_> {
             listing,
             search,
             holders: &mut progress.holders,
+            sought: &mut progress.sought,
         };
         let page = progress.by_key.resume(&mut list, budget);
         page.map(|page| Page {
@@ -67,9 +69,27 @@ struct LockRows<'a> {
     listing: &'a Listing,
     search: Option<&'a LockSearch>,
     holders: &'a mut HolderSearches,
+    sought: &'a mut BTreeMap<Vec<u8>, Fence>,
 }
 
-impl LockRows<'_> {
+impl<'a> LockRows<'a> {
+    fn wanted_holder(&self) -> Option<&'a HeldBy> {
+        Some(self.search?.held_by()).filter(|it| **it != HeldBy::default())
+    }
+
+    fn has_wanted_holder(&mut self, lock: &StoredLock<'_>, budget: &mut ReadBudget) -> Poll<bool> {
+        let Some(wanted) = self.wanted_holder() else {
+            return Poll::Ready(true);
+        };
+        let QueryReader { machine, zone, .. } = self.reader;
+        let mut last = self.sought.remove(lock.key()).unwrap_or_default();
+        let found = machine.seek_holder(zone, lock.key(), wanted, &mut last, budget);
+        if found.is_pending() || found == Poll::Ready(true) && lock.is_shared() {
+            self.sought.insert(lock.key().to_vec(), last);
+        }
+        found
+    }
+
     /// The length of a lock's queue, if the order depends on it.
     fn queue_len(&self, lock: &StoredLock<'_>) -> u32 {
         match self.listing.order.is_by_queue_length() {
@@ -171,6 +191,7 @@ impl<'a> RowSource for LockRows<'a> {
             && self
                 .search
                 .is_none_or(|search| search.matches(lock, budget));
+        let is_selected = is_selected && ready!(self.has_wanted_holder(lock, budget));
         if is_selected && lock.is_shared() {
             let (machine, lock) = (self.reader.machine, (self.reader.zone, lock.key()));
             ready!(machine.skip_expired_holders(lock, self.holders, budget));
@@ -191,7 +212,20 @@ impl<'a> RowSource for LockRows<'a> {
             machine, zone, now, ..
         } = self.reader;
         let key = Key::copied(lock.key());
-        Some(machine.lock_view_after_holder_search(zone, key, self.holders, now))
+        let mut view = machine.lock_view_after_holder_search(zone, key, self.holders, now);
+        // The wanted holder is always among those shown.
+        if let Some(wanted) = self.wanted_holder()
+            && !view
+                .holders
+                .iter()
+                .any(|it| wanted.matches(&it.owner, &it.user))
+        {
+            let fence = *self.sought.get(lock.key())?;
+            let held = machine.verify_grant(zone, &view.key, fence, now).held?;
+            view.holders.truncate(HOLDERS_SHOWN_MAX - 1);
+            view.holders.push(held);
+        }
+        Some(view)
     }
 
     fn text_bytes(view: &LockView) -> usize {

@@ -1,7 +1,7 @@
 //! Finds locks by a part of their name, or of a client's.
 
 use super::Listing;
-use crate::machine::{ReadBudget, StoredLock};
+use crate::machine::{HeldBy, ReadBudget, StoredLock};
 use crate::protocol::key::Key;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -17,6 +17,7 @@ const NAME_WORK: usize = 2;
 pub struct LockSearch {
     listing: Listing,
     words: Vec<String>,
+    held_by: HeldBy,
 }
 
 impl LockSearch {
@@ -28,7 +29,21 @@ impl LockSearch {
                 .to_lowercase()
         };
         let words = text.split_whitespace().map(unquoted).collect();
-        Self { listing, words }
+        Self {
+            listing,
+            words,
+            held_by: HeldBy::default(),
+        }
+    }
+
+    /// Also requires such a holder, among all holders of a lock.
+    #[must_use]
+    pub fn with_holder(self, held_by: HeldBy) -> Self {
+        Self { held_by, ..self }
+    }
+
+    pub(crate) const fn held_by(&self) -> &HeldBy {
+        &self.held_by
     }
 
     pub(crate) const fn listing(&self) -> &Listing {
@@ -36,6 +51,9 @@ impl LockSearch {
     }
 
     pub(super) fn matches(&self, lock: &StoredLock<'_>, budget: &mut ReadBudget) -> bool {
+        if self.words.is_empty() {
+            return true;
+        }
         let mut names = Key::copied(lock.key()).to_string();
         budget.charge_byte_scans(lock.key(), TEXT_PASSES);
         for name in lock.client_names() {

@@ -14,6 +14,7 @@ use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::base::limits::PERMITS_MAX;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Event, Grant, LimitFull};
+use tenure_core::protocol::command::Acquire;
 use tenure_core::protocol::key::{Key, KeyKind, Value};
 use tenure_core::query::{Group, LimitView};
 
@@ -139,6 +140,17 @@ impl LimitChecker {
     /// Whether there is a limit or an override with this name.
     pub fn has_limit(&self, name: &str) -> bool {
         self.current_limits().contains_key(name)
+    }
+
+    /// The first limit that a claim requires, and that counts it neither itself nor by an override.
+    pub fn find_unmet_limit<'a>(&self, claim: &'a Acquire) -> Option<&'a str> {
+        let pairs = claim.parts.indirect()?.key.pairs();
+        claim.required_limit_names().find(|name| {
+            let counters = counters_for(self.current_limits(), &pairs);
+            counters
+                .iter()
+                .all(|(it, _)| it != name && parent_limit(it) != Some(name))
+        })
     }
 
     /// Whether the limit of a refusal counts a claim with this key, and has the maximum that it tells.

@@ -515,6 +515,10 @@ impl LogReplay {
                 self.on_reentered(command, grant, errors);
             }
             (Answer::Granted(grant), Operation::Acquire(acquire)) => {
+                let unmet = self.permits.find_unmet_limit(acquire);
+                errors.check(unmet.is_none(), "a required limit applies", || {
+                    format!("{command:?}")
+                });
                 let got = narrow_to_grant(acquire, grant);
                 self.queue_order
                     .on_granted_at_once(command.zone, (&got, case.stamp), errors);

@@ -282,6 +282,7 @@ marks! {
     Overridden = Case "override_counts_instead_of_its_limit",
     LimitOfBoth = Case "limit_counts_a_claim_and_an_item",
     Limited = Case "refused_by_a_limit",
+    RequiredLimitMissing = Case "refused_without_a_required_limit",
     LimitAfterWait = Case "limits_granted_after_wait",
     LimitWithLock = Case "limits_and_a_lock_granted_after_wait",
     AllPermitsFree = Case "all_permits_free_at_the_end",

@@ -531,6 +531,7 @@ impl Client {
                 OpKind::Transfer { fence },
                 Refusal::Held { .. }
                 | Refusal::NoSuchTicket
+                | Refusal::TicketHasLimits
                 | Refusal::Entered { .. }
                 | Refusal::Converting
                 | Refusal::Revoked

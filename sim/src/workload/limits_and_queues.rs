@@ -126,6 +126,13 @@ impl Client {
         (!self.is_holding_or_claiming(&key)).then(|| LockSet::one(key, Mode::Shared))
     }
 
+    /// Some claims of a team require the override that comes and goes.
+    pub(super) fn required_limit(&self, parts: &LockSet) -> Option<Bytes> {
+        let pairs = parts.indirect()?.key.pairs();
+        let has_team = pairs.iter().any(|(name, _)| name == "team");
+        (has_team && self.serial.is_multiple_of(8)).then(|| "starts/ops".into())
+    }
+
     /// Gives a limit its lowest maximum.
     pub(super) fn lower_limit(&mut self, scene: &mut ClientContext<'_>) {
         let (name, group, lowest) = self.random_element(&LIMITS);

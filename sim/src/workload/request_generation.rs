@@ -338,6 +338,7 @@ impl Client {
         let any = self.any_of_option(&chosen, reentrant);
         let owner = self.random_owner(&chosen.parts, life);
         let acquire = Acquire {
+            required_limits: self.required_limit(&chosen.parts),
             parts: chosen.parts,
             count: chosen.count,
             search_hash: chosen.search_hash,

@@ -14,6 +14,7 @@ use tenure_client::{Fence, Key, Mode, Part, Pick, Selector, Tags};
 use tenure_core::base::limits::{CLAIM_KEYS_MAX, PERMITS_MAX};
 use tenure_core::base::token::{PrivateKey, TokenText};
 use tenure_core::base::value_parsers::{normalize_keyword, trim_pasted_value};
+use tenure_core::protocol::command::parse_limit_names;
 
 /// The heading in the help for options that few users need.
 pub(crate) const ADVANCED: &str = "Advanced";
@@ -48,6 +49,9 @@ pub(crate) struct ClaimArgs {
     #[arg(long, value_name = "N", default_value_t = 1, hide_default_value = true, requires = "limits",
           value_parser = clap::value_parser!(u32).range(1..=i64::from(PERMITS_MAX)), help_heading = ADVANCED)]
     pub(crate) limit_permits: u32,
+    /// Fail unless these limits apply, so that a misspelled pair cannot bypass them.
+    #[arg(long, value_name = "NAMES", value_parser = parse_limit_names, requires = "limits", hide_short_help = true, help_heading = ADVANCED)]
+    pub(crate) require_limit: Vec<String>,
     /// Expire if not renewed for this long. `tenure lock` renews by itself, so choose how long others may wait after a crash; for `tenure
     /// acquire`, choose how long you need the lock. At most 30d, or `none` to never expire.
     #[arg(long, short = 't', value_name = "TIME", default_value = "30s", value_parser = parse_ttl)]

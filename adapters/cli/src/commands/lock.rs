@@ -44,6 +44,9 @@ mod supervisor;
 mod supervisor_handle;
 mod wrapper_process;
 
+pub(crate) use signal_forwarding::listen_unless_ignored;
+pub(crate) use wrapper_process::exit_by_signal;
+
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time
 /// that a script runs a command. Returns `None` for other commands, for `--help` and for invalid
 /// arguments: the common parser handles those.

@@ -62,6 +62,7 @@ pub(crate) async fn describe_blocker(
 ) -> String {
     let holder = find_holder(client, by.fence).await;
     let name = format_name(&by.holder, holder.as_ref());
+    let name = if name.is_empty() { "a client" } else { &name };
     let mut text = format!("{name} under fence {}", by.fence);
     if let Some((claim, holder)) = claim.zip(holder.as_ref()) {
         let mut locks = holder.others.clone();

@@ -220,3 +220,19 @@ fn only_a_laxer_override_is_said_to_replace_a_rate() {
         assert_eq!(explained[0]["limits"][0]["replaced_by"], replaced_by);
     }
 }
+
+#[test]
+fn a_required_limit_refuses_a_misspelled_pair() {
+    let service = Service::start();
+    service.run_line("limit add per-repo --group repo --max 5");
+    service.run_line("limit add per-user --group user --max 5");
+    for (command, rest) in [("acquire a --owner ann", ""), ("lock", " -- true")] {
+        let line = format!("{command} --require-limit per-repo,per-user --limits repo=web");
+        service.assert_fails(
+            &format!("{line},usr=ann{rest}"),
+            1,
+            "no limit named per-user",
+        );
+        service.run_line(&format!("{line},user=ann{rest}"));
+    }
+}

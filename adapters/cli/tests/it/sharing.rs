@@ -294,3 +294,33 @@ fn a_job_is_warned_when_it_waits_for_the_lock_of_its_own_token() {
     let line = line.replace(token.trim(), same_fence.trim());
     assert_eq!(start(&service, &line).lines_until("waiting for a").len(), 1);
 }
+
+#[test]
+fn a_strict_release_fails_unless_the_owner_holds_the_lock() {
+    let service = Service::start();
+    service.run_line("acquire a --owner ann --ttl 1h");
+    service.assert_fails("release b --owner ann --strict", 74, "b is not held");
+    service.assert_fails("release a --owner bob --strict", 74, "but by");
+    assert_eq!(
+        service.run_line("release a --owner ann --strict"),
+        "Released.\n"
+    );
+    service.assert_fails("release a --owner ann --strict", 74, "a is not held");
+}
+
+#[test]
+fn ls_finds_an_owner_behind_100_other_holders() {
+    let service = Service::start();
+    for number in 0..=100 {
+        service.run_line(&format!("acquire a --shared --ttl 1h --owner o{number}"));
+    }
+    for zone in ["default", "*"] {
+        let found = service.json_values(&format!("ls --owner o100 --zone {zone}"));
+        assert_eq!(found[0]["holders"][99]["owner"], "o100");
+        assert!(
+            service
+                .json_values(&format!("ls --owner o101 --zone {zone}"))
+                .is_empty()
+        );
+    }
+}

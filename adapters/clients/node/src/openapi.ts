@@ -88,6 +88,8 @@ export interface components {
             ask_again?: string;
             /** @description Book when free: if the claim has to wait, answer 202, and grant it later without a client. For one lock or `labels`. Needs `owner`, and `ttl` or `expires`. `wait` defaults to `30d`. */
             detached?: boolean;
+            /** @description With `limits`: fail with `no-such-limit` unless these limits apply. Separate names by commas. */
+            require_limit?: string;
         };
         TakeItemRequest: {
             /** @description Only matching pairs, such as `kind="web"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`. */

@@ -65,6 +65,7 @@ const CLAIM: &[Code] = &[
     codes::HELD,
     codes::WAIT_TIMEOUT,
     codes::LIMITED,
+    codes::NO_SUCH_LIMIT,
     codes::CANCELLED,
     codes::NOT_HELD,
     codes::OVER,
@@ -135,7 +136,7 @@ operations! {
         "Take a lock on pairs, several locks, or permits of limits",
         "Takes the lock that `key_values` names, or all locks in `all` at once. With `any`, the claim takes one of the locks in `all`, or one of a pool that `labels`, `selector` or `prefix` finds. If too few locks match, the status is 404. A claim with `labels` gets a device that matches at the grant.\n\n\
         With `limits`, alone or beside locks, the claim takes permits of the limits that apply. Renew and release such a grant at its `location`. The error `limited` names the full `limit` and its `holders`. For a rate limit, `retry_after_ms` and the header `Retry-After` say when the next permit is available: try again then, with a new `Idempotency-Key`.\n\n\
-        The body, or the value of `limits`, may also be a rule check of the limiter service Willow: `{\"KeyValues\":…}`.",
+        The body, or the value of `limits`, may also be a rule check of the limiter service Willow: `{\"KeyValues\":…}`. With `overlap`, such a body locks each of its pairs instead, and needs no limit.",
         headers: KEYED, in_example: &["key_values", "holder", "ttl"], error_codes: CLAIM;
     POST "/v1/locks/{lock}:verify" verifyLock, verify::verify_grant => Json(schema_for::<VerifiedBody>),
         "Check a grant",

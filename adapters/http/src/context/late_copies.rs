@@ -15,6 +15,12 @@ use tenure_core::query::RequestState;
 #[derive(Clone, Copy)]
 pub(crate) struct RequestMarker(RetryIdentity);
 
+impl RequestMarker {
+    pub(crate) const fn identity(self) -> RetryIdentity {
+        self.0
+    }
+}
+
 impl Context {
     /// The marker of the request of `client` that does `action` to the lock in the address.
     pub(crate) fn request_marker(&self, client: RetryIdentity, action: &str) -> RequestMarker {

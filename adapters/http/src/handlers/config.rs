@@ -118,6 +118,8 @@ documents! {
         locks: u64 = used.locks,
         tickets: u64 = used.tickets,
         sessions: u64 = used.sessions,
+        /// Where most values, labels and taints are, for people. Only if they fill 90 % of their room.
+        crowded_by?: Option<String> = used.crowded_by.as_ref().map(ToString::to_string),
     }
 
     pub struct QuotaBody of(quota: Quota) {

@@ -19,13 +19,14 @@ use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::state::open_waits::ClaimContent;
 use bytes::Bytes;
 use owner::OwnedGrant;
+use std::ops::ControlFlow;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{PREFIX_NAME, encode_path_prefix};
-use tenure_core::query::{Listing, LockSearch, Selector};
+use tenure_core::query::{HeldBy, Listing, LockSearch, Selector};
 
 pub(crate) mod capacity;
 pub(crate) mod force_unlock;
@@ -37,8 +38,17 @@ pub(crate) mod update;
 pub(crate) mod verify;
 
 requests! {
-    ReleaseParams { token, signature, session, seq, done_through, all_entries, owner, at_least }
-    LocksParams { prefix, selector, reserved, condition, tolerates, search, sort, limit, cursor, stale }
+    ReleaseParams { token, signature, session, seq, done_through, all_entries, owner, strict, at_least }
+    LocksParams { prefix, selector, reserved, condition, tolerates, search, holding_owner, holding_user, sort, limit, cursor, stale }
+}
+
+impl LocksParams {
+    pub(super) fn held_by(&self) -> HeldBy {
+        let mut held_by = HeldBy::default();
+        held_by.owner.clone_from(&self.holding_owner);
+        held_by.user.clone_from(&self.holding_user);
+        held_by
+    }
 }
 
 pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> HandlerResult {
@@ -129,6 +139,13 @@ async fn submit_claim(
 }
 
 pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) -> HandlerResult {
+    let is_strict = fields.strict.unwrap_or_default();
+    reject_field_if(
+        is_strict && fields.owner.is_none(),
+        "strict",
+        "it needs `owner`",
+    )?;
+    let mut strict_identity = None;
     let proof = match fields.owner.take() {
         None => context.grant_proof(fields.token, fields.signature, fields.session)?,
         Some(owner) => {
@@ -139,6 +156,15 @@ pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) ->
                 .await?;
             let marker = context.request_marker(client, &action);
             match found {
+                _ if is_strict => {
+                    match Box::pin(owner::check_strictly(&context, found, marker)).await? {
+                        ControlFlow::Break(response) => return Ok(response),
+                        ControlFlow::Continue(proof) => {
+                            strict_identity = Some(marker.identity());
+                            proof
+                        }
+                    }
+                }
                 OwnedGrant::Held(proof) => match Box::pin(context.find_done_copy(marker)).await? {
                     None => proof,
                     Some(slot) => return Ok(owner::ignore_late_release(&context, slot)),
@@ -161,7 +187,11 @@ pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) ->
     let client = context
         .retry_identity(fields.session, fields.seq, fields.done_through)
         .await?;
+    let client = strict_identity.unwrap_or(client);
     let decided = context.submit_change(client, request).await?;
+    if is_strict && let (Answer::Released { already: true, .. }, slot) = decided {
+        return owner::not_held(&context, slot);
+    }
     respond!(decided, Answer::Released { fence, already, entered } =>
         ReleasedBody::of(&context.lock_key(), fence, already, entered).with_warnings(warnings))
 }
@@ -215,12 +245,15 @@ pub(super) fn read_listing(context: &Context, fields: LocksParams) -> Result<Lis
 pub(crate) async fn list(context: Context, mut fields: Box<LocksParams>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let words = fields.search.take();
+    let held_by = fields.held_by();
     let listing = read_listing(&context, *fields)?;
     let order = listing.order.clone();
     let cursors = context.cursors();
     let query = match words {
-        Some(words) => Query::Search(Box::new(LockSearch::new(listing, &words))),
-        None => Query::List(listing),
+        Some(words) => Query::Search(Box::new(
+            LockSearch::new(listing, &words).with_holder(held_by),
+        )),
+        None => Query::list_held_by(listing, held_by),
     };
     match context.query_node(query.into_request(is_stale)).await? {
         Reply::Locks { page, slot, .. } => {

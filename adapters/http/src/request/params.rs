@@ -77,11 +77,8 @@ impl<F: RequestFields> Params for F {
             } else if name == willow_rule_compat::CHECKED_PAIRS
                 && F::LIST.contains(&field_table::key_values.name())
             {
-                fields.set(
-                    field_table::limits.name(),
-                    Some(willow_rule_compat::CHECKED_PAIRS),
-                    value,
-                )
+                let field = field_for_rule_check(head, body)?;
+                fields.set(field, Some(willow_rule_compat::CHECKED_PAIRS), value)
             } else {
                 fields.set(name, None, value)
             };
@@ -89,6 +86,18 @@ impl<F: RequestFields> Params for F {
         })?;
         Ok(fields)
     }
+}
+
+/// The field for which the pairs of a rule check stand. They are locks if `overlap` has no other pairs.
+fn field_for_rule_check(head: &Parts, body: &[u8]) -> Result<&'static str, Problem> {
+    let mut others = OverlapParams::default();
+    for_each_field(head, body, |name, value| {
+        others.set(name, None, value).unwrap_or(Ok(()))
+    })?;
+    Ok(match (others.overlap, others.key_values) {
+        (Some(true), None) => field_table::key_values.name(),
+        _ => field_table::limits.name(),
+    })
 }
 
 /// Defines a struct for the fields of each request, beside the handler that reads them.
@@ -127,13 +136,14 @@ requests! {
     ClaimParams {
         key_values, all, any, lock_count, prefix, selector, condition, overlap, holder, ttl, expires, wait, mode, permits, capacity,
         r#async, lock_delay, priority, tolerates, public_key, signature, session, seq, done_through, reentrant, limits,
-        claim_value, deadlines, owner, ask_again, detached
+        claim_value, deadlines, owner, ask_again, detached, require_limit
     }
     Events { lock, prefix, selector, reserved, since, limit, wait, stale }
     EventStream { lock, prefix, selector, reserved, since, heartbeat }
     /// A change that is fully described by its address.
     ChangeParams { by }
     Inspect { stale }
+    OverlapParams { overlap, key_values }
 }
 
 /// No fields.

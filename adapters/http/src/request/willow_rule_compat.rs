@@ -4,8 +4,8 @@
 use crate::request::field_reader::{JsonMembers, RawField};
 use serde_json::value::RawValue;
 
-/// The only member of a rule check. As a field of a claim it stands for `limits`, not for
-/// `key_values`: a client that meant the latter is warned that no limit applies.
+/// The only member of a rule check. As a field of a claim it stands for `limits`, and with `overlap`
+/// for `key_values`.
 pub(crate) const CHECKED_PAIRS: &str = "KeyValues";
 
 /// The pairs of a rule check that is the value of `limits`. None if `json` has another form.

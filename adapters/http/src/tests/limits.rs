@@ -428,3 +428,81 @@ fn the_overrides_of_a_limit_are_listed_without_it() {
         absent.assert_problem(404, "no-such-limit", None);
     });
 }
+
+#[test]
+fn with_overlap_a_rule_check_locks_its_pairs_without_a_rule() {
+    test(async {
+        let world = World::real().await;
+        let first = async |at: usize| {
+            world
+                .claim(&CHECKS[at].0.replacen('{', r#"{"overlap":true,"#, 1))
+                .await
+        };
+        let last = async |at: usize| {
+            let open = CHECKS[at].0.strip_suffix('}').expect("it is an object");
+            world.claim(&format!(r#"{open},"overlap":true}}"#)).await
+        };
+        let all = first(0).await;
+        first(1).await.assert_problem(423, "held", None);
+        last(2).await.assert_problem(423, "held", None);
+        let lock = crate::client::percent_encode(&all.str("lock"));
+        let release = format!("/v1/locks/{lock}?token={}", all.str("token"));
+        assert_eq!(world.send_body(M::DELETE, &release, "").await.status, 200);
+        assert_eq!([last(1).await.status, first(2).await.status], [200; 2]);
+        last(0).await.assert_problem(423, "held", None);
+        let beside = "/v1/locks?overlap=true&key_values=a=b";
+        let limited = world.send_body(M::POST, beside, CHECKS[0].0).await;
+        assert!(
+            limited.text.contains("no limit applies"),
+            "{}",
+            limited.text
+        );
+    });
+}
+
+#[test]
+fn a_claim_can_require_limits() {
+    test(async {
+        let world = World::real().await;
+        world.put_limit("a", "group=repo&max=3").await;
+        world
+            .claim("limits=rpeo=web&require_limit=a")
+            .await
+            .assert_problem(404, "no-such-limit", None);
+        assert_eq!(
+            world
+                .claim("limits=repo=web&require_limit=a,+a")
+                .await
+                .status,
+            200
+        );
+        for body in [
+            "limits=repo=web&require_limit=",
+            "key_values=a=b&require_limit=a",
+        ] {
+            assert_eq!(world.claim(body).await.status, 400, "{body}");
+        }
+    });
+}
+
+#[test]
+fn a_full_limit_names_only_the_holders_that_the_user_may_read() {
+    test(async {
+        let world = World::real().await;
+        world.put_limit("a", "group=kind&max=2").await;
+        world
+            .claim("limits=kind=ci,repo=web&holder=colleague")
+            .await;
+        world.claim("limits=kind=ci,repo=db&holder=stranger").await;
+        let key = super::users::add(&world, "ann", "lock %7Brepo=web,*%7D").await;
+        for options in ["", "&wait=10ms", "&explain=true"] {
+            let address = format!("/v1/locks?limits=kind=ci,repo=web{options}");
+            let text = world.request(M::POST, &address, &[&key], "").await.text;
+            assert!(
+                text.contains("colleague") && !text.contains("stranger"),
+                "{options}: {text}"
+            );
+            assert!(world.post(&address).await.text.contains("stranger"));
+        }
+    });
+}

@@ -176,6 +176,7 @@ impl Machine {
             acquire.owner.as_deref(),
             &acquire.parts,
         )?;
+        self.check_required_limits_apply(zone, acquire)?;
         let resolved = self.resolve_indirect_locks((zone, requested), (queue_key, None), search)?;
         self.check_indirect_claim_fits(command, acquire, queue_key, resolved)
     }

@@ -69,6 +69,18 @@ impl Machine {
         }
     }
 
+    /// Whether a grant holds such a lock, or keeps it closed. Counters of limits count too.
+    pub(crate) fn has_matching_lock(
+        &self,
+        zone: ZoneId,
+        fence: Fence,
+        is_match: impl Fn(&[u8]) -> bool,
+    ) -> bool {
+        let grant = self.grants.get(zone, &fence).into_iter();
+        let mut holds = grant.flat_map(|it| self.grants.holds_of(it));
+        holds.any(|(_, hold)| is_match(&self.locks.at(hold.lock).key))
+    }
+
     /// The keys of a grant, in canonical order, without the counters of limits.
     pub(in crate::machine) fn visible_grant_lock_keys(
         &self,

@@ -10,6 +10,7 @@
 
 use super::grant::ClaimedLock;
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, TicketId, ZoneId};
 use crate::config::Access;
 use crate::machine::Machine;
@@ -82,6 +83,12 @@ impl Machine {
         let ticket = self.tickets.at(ticket_at);
         let waits =
             self.is_ticket_alive(ticket) && !ticket.offered && ticket.converted_grant().is_none();
+        let has_limits = ticket
+            .requested_locks()
+            .is_some_and(|it| it.iter().any(|part| part.key == *key));
+        if waits && has_limits && self.level >= Level::VERSION_0_5 {
+            return Err(Refusal::TicketHasLimits);
+        }
         let waits = waits && ticket.requested_locks().is_none(); // its limits would not be checked
         let waits = waits && !self.has_lost_right(ticket);
         let passed = |claimed: ClaimedLock| ClaimedLock {

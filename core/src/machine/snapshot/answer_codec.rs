@@ -211,8 +211,11 @@ stored_answers! {
         47 ItemTaken {} = ;
         48 Owned { by } = by;
         49 RestoreFreeze { left_ms } = left_ms;
+        50 LimitNotApplicable { name } = name;
+        51 TicketHasLimits {} = ;
+        52 MetadataFull { advice } = advice;
     }
-    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 49";
+    Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 52";
     put(to) {
         Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{BESIDE}"),
         Self::Over => panic!("a retry whose grant has ended is answered anew each time"),

@@ -13,12 +13,18 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::Bound;
+use prefix_usage::PrefixSizes;
+
+mod prefix_usage;
+
+pub use prefix_usage::PrefixUsage;
 
 /// The locks that have data or a gate, whether they are held or not.
 #[derive(Debug, Default)]
 pub(in crate::machine) struct Metadata {
     table: NamedTable<LockMetadata>,
     bytes: ZoneCounts,
+    prefix_sizes: PrefixSizes,
     /// The records of the prefixes with taints, by their escaped text.
     tainted_prefixes: BTreeMap<ZoneId, BTreeMap<Box<[u8]>, Ref<LockMetadata>>>,
     /// The records with labels, by zone and key.
@@ -131,6 +137,11 @@ impl Metadata {
         }
     }
 
+    /// The prefix with the most data, if the zone has at least `bytes_min`.
+    pub(crate) fn largest_prefix(&self, zone: ZoneId, bytes_min: usize) -> Option<PrefixUsage> {
+        (self.bytes.get(zone) >= bytes_min).then(|| self.prefix_sizes.largest_in(zone))?
+    }
+
     /// Whether the zone stays within `bytes_max` if `new` replaces the data on its lock. Data that
     /// does not grow always fits.
     pub(crate) fn is_within_quota(&self, new: &LockMetadata, bytes_max: usize) -> bool {
@@ -144,10 +155,10 @@ impl Metadata {
     pub(crate) fn put(&mut self, new: LockMetadata) {
         let old = self.table.find(new.zone, &new.key);
         self.bytes.add(new.zone, new.quota_bytes());
-        self.bytes.subtract(
-            new.zone,
-            old.map_or(0, |at| self.table.at(at).quota_bytes()),
-        );
+        let old_bytes = old.map_or(0, |at| self.table.at(at).quota_bytes());
+        self.bytes.subtract(new.zone, old_bytes);
+        self.prefix_sizes
+            .resize(new.zone, &new.key, old_bytes, new.quota_bytes());
         old.into_iter().for_each(|at| self.unindex_record(at));
         match (old, new.quota_bytes()) {
             (None, 0) => {}
@@ -168,6 +179,8 @@ impl Metadata {
         let mut indexed = Vec::new();
         for (at, data) in self.table.iter() {
             self.bytes.add(data.zone, data.quota_bytes());
+            self.prefix_sizes
+                .resize(data.zone, &data.key, 0, data.quota_bytes());
             if data.tainted_prefix().is_some() || !data.labels.is_empty() {
                 indexed.push(at);
             }

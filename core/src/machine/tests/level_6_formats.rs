@@ -2,6 +2,7 @@
 
 use super::bookings::{api_key, booking, cancel};
 use super::device_dispatch::{any_phones, changed};
+use super::limit_claims::job_requiring;
 use super::snapshots::{WrittenSnapshot, restore_forged};
 use super::work_queues::{assert_golden, golden_line};
 use super::*;
@@ -17,6 +18,7 @@ fn world_and_commands() -> (World, String) {
     let operations = [
         ("cancel_booking", cancel(false)),
         ("cancel_pool_booking", cancel(true)),
+        ("required_limit", job_requiring("a", "repo=web")),
         ("booking", booking(false)),
         ("pool_booking", booking(true)),
         ("pool", any_phones(&["d/1", "d/2"], 2)),

@@ -98,7 +98,7 @@ impl World {
         assert_eq!(self.machine.audit(), Ok(()));
     }
 
-    fn limit_view(&self, name: &str) -> LimitView {
+    pub(super) fn limit_view(&self, name: &str) -> LimitView {
         let limit = self.machine.limit_store.get(ZoneId::new(0), name).unwrap();
         let views = alloc::vec![LimitView::with_zero_usage(limit)];
         let mut count = limit::LimitUsageScan::new(ZoneId::new(0), views, Some(name));
@@ -437,7 +437,38 @@ fn no_command_gets_around_a_limit() {
     );
     world.granted(RetryIdentity::None, job(API));
     let refusal = world.refusal_of(transfer("db", db.fence, ticket));
+    assert_eq!(refusal, Refusal::TicketHasLimits);
+    world.machine.level = Level::VERSION_0_4;
+    let refusal = world.refusal_of(transfer("db", db.fence, ticket));
     assert_eq!(refusal, Refusal::NoSuchTicket);
+}
+
+pub(super) fn job_requiring(limits: &'static str, pairs: &str) -> Operation {
+    Operation::Acquire(Acquire {
+        required_limits: Some(limits.into()),
+        ..claim_of(pairs, 1, &["db"], 0)
+    })
+}
+
+#[test]
+fn a_claim_is_refused_unless_each_required_limit_applies() {
+    let mut world = World::new();
+    world.set_limit("per-repo", "repo", 1);
+    world.set_limit("per-repo/web", WEB, 1);
+    world.set_limit("per-user", "user", 1);
+    let misspelled = || job_requiring("per-repo,per-user", "repo=web,usr=ann");
+    let refused = Answer::Refused(Refusal::LimitNotApplicable {
+        name: "per-user".into(),
+    });
+    assert_eq!(world.execute(key(1), misspelled()), refused);
+    world.restart();
+    assert_eq!(world.execute(key(1), misspelled()), refused);
+    let other = world.execute(key(1), job_requiring("per-repo", "repo=web,usr=ann"));
+    assert_eq!(other, Answer::Refused(Refusal::RequestIdReused));
+    world.granted(
+        key(2),
+        job_requiring("per-repo,per-user", "repo=web,user=ann"),
+    );
 }
 
 #[test]

@@ -363,6 +363,7 @@ impl Workload {
             pool: None,
             detached: false,
             trust_rule: None,
+            required_limits: None,
             parts,
             life: Lifetime::Session,
             wait_ms: u64::from(c % 4) * 20_000,

@@ -7,8 +7,9 @@ use crate::base::limits::HOLDERS_SHOWN_MAX;
 use crate::machine::store::records::{Grant, Hold, Lock};
 use crate::machine::{Machine, ReadBudget};
 use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::vec::Vec;
-use core::task::Poll;
+use core::task::{Poll, ready};
 
 /// How far one query has come in the locks that have expired holders, by key.
 #[derive(Debug, Default)]
@@ -22,7 +23,55 @@ struct HolderSearch {
     live: Vec<Fence>,
 }
 
+/// Selects the locks of which one holder meets all given conditions.
+#[derive(Clone, Debug, Default, Eq, PartialEq)]
+#[non_exhaustive]
+pub struct HeldBy {
+    /// The owner of its grant.
+    pub owner: Option<String>,
+    /// Its authenticated user.
+    pub user: Option<String>,
+}
+
+impl HeldBy {
+    /// Whether a holder meets the conditions.
+    pub fn matches(&self, owner: &[u8], user: &[u8]) -> bool {
+        self.owner.iter().all(|it| it.as_bytes() == owner)
+            && self.user.iter().all(|it| it.as_bytes() == user)
+    }
+}
+
 impl Machine {
+    /// Whether a lock has such a holder. The search begins at the fence `last`, and leaves that at the last
+    /// holder that it has visited.
+    pub(crate) fn seek_holder(
+        &self,
+        zone: ZoneId,
+        key: &[u8],
+        wanted: &HeldBy,
+        last: &mut Fence,
+        budget: &mut ReadBudget,
+    ) -> Poll<bool> {
+        let Some(at) = self.locks.find(zone, key) else {
+            return Poll::Ready(false);
+        };
+        let is_wanted = |it: &Grant| {
+            self.is_live_holder(it) && wanted.matches(it.owner_name(), self.user_name(it.user))
+        };
+        if self.grants.get(zone, last).is_some_and(is_wanted) {
+            return Poll::Ready(true);
+        }
+        for (grant, _) in self.grants.holders_after((at, self.locks.at(at)), *last) {
+            *last = grant.fence;
+            if is_wanted(grant) {
+                return Poll::Ready(true);
+            }
+            budget.charge_record();
+            ready!(budget.yield_if_exhausted());
+        }
+        Poll::Ready(false)
+    }
+
     fn is_live_holder(&self, grant: &Grant) -> bool {
         self.is_grant_alive(grant) && !grant.is_lost()
     }

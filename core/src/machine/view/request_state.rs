@@ -1,6 +1,6 @@
 //! What has become of a request that has a key or a number.
 
-use crate::base::ids::ZoneId;
+use crate::base::ids::{Fence, ZoneId};
 use crate::machine::Machine;
 use crate::machine::store::records::RequestOutcome;
 use crate::protocol::answer::{Answer, Refusal};
@@ -17,6 +17,8 @@ pub enum RequestState {
     Live(Vec<Key>),
     /// A claim with its key or number is refused.
     Ended(Refusal),
+    /// It has released the grant with this fence.
+    Released(Fence),
 }
 
 impl Machine {
@@ -44,6 +46,11 @@ impl Machine {
                 None => RequestState::Ended(Refusal::Over),
             },
             Some(RequestOutcome::Final(answer)) => RequestState::Ended(refusal_after(answer)),
+            Some(RequestOutcome::Released {
+                fence,
+                already: false,
+                ..
+            }) => RequestState::Released(*fence),
             Some(RequestOutcome::Released { .. }) => RequestState::Ended(Refusal::RequestIdReused),
         }
     }

@@ -10,7 +10,7 @@ use crate::node::Node;
 use crate::node::admission::user_scoped_client;
 use crate::node::input::{Proof, Query, Verify};
 use crate::node::output::{Failure, Reply};
-use crate::node::rights::{redact_lock_view, redact_refusal};
+use crate::node::rights::redact_lock_view;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation, RetryIdentity};
 use crate::protocol::key::Key;
@@ -227,7 +227,7 @@ impl Node {
         };
         let mut state = self.machine.request_state(zone, client);
         match &mut state {
-            RequestState::Unknown => {}
+            RequestState::Unknown | RequestState::Released(_) => {}
             RequestState::Live(keys) => {
                 let lockable = self
                     .permitted_locks(identity, zone, Verb::Lock)
@@ -239,7 +239,7 @@ impl Node {
                 });
             }
             RequestState::Ended(refusal) => {
-                redact_refusal(refusal, &self.visible_locks(identity, zone))
+                self.adapt_refusal(refusal, zone, &self.visible_locks(identity, zone));
             }
         }
         Reply::RequestState {
@@ -284,7 +284,7 @@ impl Node {
         }
         let mut outcome = ready!(reader.poll_dry_run(command, progress, budget));
         if let DryRun::Fail(refusal) = &mut outcome {
-            redact_refusal(refusal, reader.visible);
+            self.adapt_refusal(refusal, command.zone, reader.visible);
         }
         Poll::Ready(Reply::DryRun {
             outcome,

@@ -7,7 +7,10 @@ use crate::machine::ClaimRef;
 use crate::node::Node;
 use crate::node::input::{Query, WatchTarget};
 use crate::node::output::Failure;
+use crate::protocol::answer::{Refusal, Table};
+use crate::protocol::command::Mode;
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::vec::Vec;
 
 impl Node {
@@ -114,6 +117,40 @@ impl Node {
     pub(in crate::node) fn may_read_config(&self, identity: &Identity) -> bool {
         let in_all_zones = self.permitted_locks_in(identity, None, Verb::Read);
         in_all_zones.is_ok_and(|locks| locks.contains_all())
+    }
+
+    /// Fits a refusal to the locks that its client may see.
+    pub(in crate::node) fn adapt_refusal(
+        &self,
+        refusal: &mut Refusal,
+        zone: ZoneId,
+        visible: &PermittedLocks<'_>,
+    ) {
+        if *refusal == (Refusal::Quota { what: Table::Cards }) {
+            let largest = self.machine.largest_metadata_prefix(zone);
+            let advice = match largest.filter(|it| it.is_visible(visible)) {
+                Some(usage) => format!("{usage}; remove values or labels there"),
+                None => "an admin can find the cause with `tenure doctor`".into(),
+            };
+            *refusal = Refusal::MetadataFull { advice };
+        }
+        if visible.contains_all() {
+            return;
+        }
+        if let Refusal::Deadlock { by } = refusal {
+            by.truncate(1); // only the first step of the cycle is about a lock that the client named
+        } else if let Refusal::Limited { by, .. } | Refusal::WaitTimeout { by } = refusal {
+            // The permits of a limit may be held under other pairs than the client's.
+            let is_visible = |lock: &[u8]| visible.contains(lock);
+            for it in by
+                .iter_mut()
+                .filter(|it| matches!(it.mode, Mode::Permits { .. }))
+            {
+                if !self.machine.has_matching_lock(zone, it.fence, is_visible) {
+                    it.holder.clear();
+                }
+            }
+        }
     }
 
     /// Whether a waiting claim is for locks that the client may not see.

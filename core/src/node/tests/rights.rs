@@ -21,6 +21,8 @@ mod cut_off;
 mod grant_hint;
 mod guessed_ids;
 mod history;
+mod key_deadlines;
+mod metadata_room;
 mod outdated_refusals;
 mod proposed_requests;
 mod quota;

@@ -60,6 +60,9 @@ macro_rules! claim_options {
             detached: bool, since: VERSION_0_5, log: 10, native: [], hash: [number 30 (detached)];
             /// The rule by which the user of a detached claim has signed in. The server sets it.
             trust_rule: Option<TrustRuleId>, since: VERSION_0_5, log: 11, native: [], hash: [];
+            /// The limits that must apply to the claim when it arrives, separated by commas.
+            required_limits: Option<Bytes>, since: VERSION_0_5, log: 12, native: [REQUIRED_LIMITS],
+                hash: [text 31 (required_limits.as_deref().unwrap_or_default())];
         }
     };
 }
@@ -102,6 +105,12 @@ impl Acquire {
     /// How many locks the claim takes, if it is one for any.
     pub fn wanted_count(&self) -> usize {
         self.count.map_or(1, usize::from)
+    }
+
+    /// The names of the required limits. One that is no text is empty, and so invalid.
+    pub fn required_limit_names(&self) -> impl Iterator<Item = &str> {
+        let lists = self.required_limits.iter();
+        lists.flat_map(|it| str::from_utf8(it).unwrap_or_default().split(','))
     }
 
     pub(crate) const fn has_pool_options(&self) -> bool {

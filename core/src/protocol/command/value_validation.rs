@@ -2,13 +2,16 @@
 
 use super::{Acquire, Lifetime, Mode, RetryIdentity};
 use crate::base::limits::{
-    ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PERMITS_MAX, PRIORITY_MAX,
-    RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
+    ITEM_BYTES_MAX, ITEM_DELAY_MS_MAX, KEY_BYTES_MAX, NAME_BYTES_MAX, OWNER_BYTES_MAX, PERMITS_MAX,
+    PRIORITY_MAX, RATE_PERIOD_MS_MAX, REASON_BYTES_MAX, TTL_MS_MAX, VALUE_BYTES_MAX,
 };
+use crate::base::value_parsers::trim_pasted_value;
 use crate::protocol::key::{Key, KeyKind, LIMITS_NAME, check_limit_or_queue_name};
 use crate::protocol::limit_group_pattern::Group;
 use crate::protocol::pool::Pool;
 use crate::protocol::worker_request::WorkerRequest;
+use alloc::string::String;
+use alloc::vec::Vec;
 
 const MANAGED: &str = "only servers take the counter of a limit, or a channel of a queue";
 
@@ -37,6 +40,19 @@ impl Acquire {
             }
             KeyKind::Workers => WorkerRequest::check(&part.key),
             KeyKind::Plain | KeyKind::Channel | KeyKind::Counter => Err(MANAGED),
+        }
+    }
+
+    pub(crate) fn check_required_limits(&self) -> Result<(), &'static str> {
+        let Some(names) = &self.required_limits else {
+            return Ok(());
+        };
+        if self.parts.indirect().is_none() || self.parts.is_for_item() {
+            Err("only a claim with pairs for limits can require a limit")
+        } else if names.len() > NAME_BYTES_MAX {
+            Err("the claim requires too many limits")
+        } else {
+            self.required_limit_names().try_for_each(check_limit_name)
         }
     }
 
@@ -218,4 +234,14 @@ pub(super) const fn check_min_hold_time(ms: u64) -> Result<(), &'static str> {
         return Err("the minimum time of a lock is at most 24 h");
     }
     Ok(())
+}
+
+/// Parses names of limits that a user has separated by commas, for [`Acquire::required_limits`].
+pub fn parse_limit_names(text: &str) -> Result<String, &'static str> {
+    let names = text
+        .split(',')
+        .map(|it| trim_pasted_value(it).trim_matches(['"', '\'']));
+    let names = Vec::from_iter(names);
+    names.iter().copied().try_for_each(check_limit_name)?;
+    Ok(names.join(","))
 }

@@ -89,3 +89,33 @@ fn a_view_finds_the_live_holders_in_slices() {
         assert_eq!(view.waiters, []);
     }
 }
+
+#[test]
+fn a_list_finds_an_owner_behind_many_holders_in_slices() {
+    let mut machine = after_mass_expiry();
+    let parts = LockSet::one(Key::from_path("b").unwrap(), Mode::Shared);
+    for number in 0..1_000 {
+        let claim = Acquire {
+            owner: Some(alloc::format!("o{number}").into()),
+            ..Acquire::of(parts.clone(), Lifetime::Static)
+        };
+        apply(
+            &mut machine,
+            10_000,
+            &[command(4 * EXPIRED + 4 + number, Operation::Acquire(claim))],
+        );
+    }
+    for (owner, row) in [("o3", Some(3)), ("o999", Some(99)), ("o1000", None)] {
+        let held_by = HeldBy {
+            owner: Some(owner.into()),
+            user: None,
+        };
+        let search = LockSearch::new(Listing::default(), "").with_holder(held_by);
+        let page = in_slices(&mut machine, |reader, progress, budget| {
+            reader.poll_lock_list(search.listing(), Some(&search), progress, budget)
+        });
+        assert_eq!(page.locks.len(), usize::from(row.is_some()));
+        let mut holders = page.locks.iter().flat_map(|it| &it.holders);
+        assert_eq!(holders.position(|it| it.owner == owner), row);
+    }
+}

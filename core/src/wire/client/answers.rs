@@ -390,6 +390,7 @@ const fn failure_opcode(execute: u16) -> u16 {
         | n::SET_LOCK_WAIT
         | n::SET_OWNED_LOCK
         | n::SET_COUNTED_LOCKS
+        | n::SET_LIMITED_LOCK
         | n::SET_DETACHED_LOCK => n::LOCK_FAILED,
         _ => n::REJECTED,
     }

@@ -56,7 +56,7 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     let wait_ms = match execute {
         n::SET_LOCK_WAIT => wait_ms.unwrap_or(SHORT_WAIT_MS_MAX),
         n::SET_DETACHED_LOCK => wait_ms.unwrap_or(WAIT_MS_MAX),
-        n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS => wait_ms.unwrap_or(0),
+        n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS | n::SET_LIMITED_LOCK => wait_ms.unwrap_or(0),
         _ if wait_ms.is_some_and(|wait_ms| wait_ms > 0) => {
             let reason = "SET_LOCK does not wait; SET_LOCK_WAIT does";
             return Err(bad_value(n::LOCK_WAIT_TIMEOUT_MS, reason));
@@ -80,9 +80,14 @@ pub(super) fn read_acquire(registers: &Registers, execute: u16) -> Result<Acquir
     Ok(claim)
 }
 
-/// A claim with an owner or a count has its own command, since earlier servers would skip the register.
+/// A claim with an owner, a count or required limits has its own command, since earlier servers would skip the register.
 fn check_command_suits(claim: &Acquire, execute: u16) -> Result<(), RegisterError> {
-    if claim.detached {
+    if claim.required_limits.is_some() != (execute == n::SET_LIMITED_LOCK) {
+        Err(bad_value(
+            n::REQUIRED_LIMITS,
+            "it goes with SET_LIMITED_LOCK",
+        ))
+    } else if claim.detached || claim.required_limits.is_some() {
         Ok(())
     } else if execute == n::SET_COUNTED_LOCKS {
         claim.count.map(drop).ok_or(missing_register(n::LOCK_COUNT))
@@ -110,6 +115,7 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, claim: &Acquire) -> u16 {
     put_options(out, claim, is_last);
     match claim.owner {
         _ if claim.detached => n::SET_DETACHED_LOCK,
+        _ if claim.required_limits.is_some() => n::SET_LIMITED_LOCK,
         _ if claim.count.is_some() => n::SET_COUNTED_LOCKS,
         Some(_) => n::SET_OWNED_LOCK,
         None if *wait_ms == 0 => n::SET_LOCK,

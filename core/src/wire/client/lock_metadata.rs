@@ -9,7 +9,7 @@ use crate::node::input::{ClientRequest, Proof};
 use crate::protocol::command::Write;
 use crate::protocol::pool::Pool;
 use crate::protocol::tag_edit::TagEdit;
-use crate::query::{MetadataView, PoolSearch};
+use crate::query::{HeldBy, MetadataView, PoolSearch};
 use alloc::boxed::Box;
 use bytes::BufMut;
 
@@ -52,6 +52,13 @@ fields! {
         prefers_first: [POOL_FIRST]
         after: KEY_AFTER
         seed: POOL_SEED
+    }
+}
+
+fields! {
+    HeldBy {
+        owner: HELD_BY_OWNER
+        user: HELD_BY_USER
     }
 }
 

@@ -149,6 +149,8 @@ schema! { numbers [commands!] {
     FORWARDED_ZONE = 0x200c Register,
     /// Between servers: how long the following commands of all streams have waited at the forwarding server.
     FORWARDED_AGE_MS = 0x200d Register,
+    /// With `PING`: close the connection after this long without input.
+    SILENCE_MS = 0x200e Register,
 
     /// Fence of a grant.
     FENCE = 0x3001 Register,
@@ -343,6 +345,8 @@ schema! { numbers [commands!] {
     FIND_HOLDER = 0x7050 Execute,
     /// Takes a lock or devices of a pool for an `OWNER`, or leaves a claim that waits without its client.
     SET_DETACHED_LOCK = 0x7052 Execute,
+    /// As `SET_OWNED_LOCK`, with `REQUIRED_LIMITS`. `OWNER` is optional.
+    SET_LIMITED_LOCK = 0x7054 Execute,
 
     /// Name of the holder, for people.
     HOLDER = 0x8000 Register,
@@ -385,6 +389,12 @@ schema! { numbers [commands!] {
     QUEUE_NAME = 0x900d Register,
     /// Between servers, after `FORWARDED_ZONE`: the client whose connection is forwarded.
     FORWARDED_FOR = 0x900e Register,
+    /// Limits that must apply, separated by commas.
+    REQUIRED_LIMITS = 0x900f Register,
+    /// With `LIST`: only locks held under this owner.
+    HELD_BY_OWNER = 0x9010 Register,
+    /// With `LIST`: only locks that this user holds.
+    HELD_BY_USER = 0x9011 Register,
 
     /// Text that is written on a lock, for other clients.
     VALUE = 0xa000 Register,

@@ -62,7 +62,7 @@ schema! { native_asks [messages!] {
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
     get {
-        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS | n::SET_DETACHED_LOCK => {
+        n::SET_LOCK | n::SET_LOCK_WAIT | n::SET_OWNED_LOCK | n::SET_COUNTED_LOCKS | n::SET_DETACHED_LOCK | n::SET_LIMITED_LOCK => {
             ClientRequest::Acquire(read_acquire(registers, execute)?)
         }
         n::LIST if registers.int(n::POOL_SEED).is_some() => {
@@ -116,6 +116,11 @@ messages! {
             search.put_fields(out);
             n::LIST
         }
+        // An earlier server skips the filter. Only HTTP searches for words.
+        Query::Search(search) => {
+            search.held_by().put_fields(out);
+            put_query(out, &Query::List(search.listing().clone()))
+        }
         // Only HTTP asks these, except that `EXPLAIN` is encoded as a request.
         Query::Config
         | Query::Snapshot
@@ -123,7 +128,6 @@ messages! {
         | Query::Sessions(_)
         | Query::Waiting(_)
         | Query::History(_)
-        | Query::Search(_)
         | Query::BarePosition { .. }
         | Query::WaiterNames { .. }
         | Query::RequestState(_)
@@ -248,6 +252,7 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
         n::SET_OWNED_LOCK,
         n::SET_COUNTED_LOCKS,
         n::SET_DETACHED_LOCK,
+        n::SET_LIMITED_LOCK,
         n::CONVERT,
         n::EXPLAIN,
     ]
@@ -263,6 +268,8 @@ fn read_request_body(registers: &Registers, execute: u16) -> Result<ClientReques
         &mut request
     {
         listing.limit = listing.limit.min(PAGE_MAX);
+        let query = Query::list_held_by(core::mem::take(listing), Fields::get_fields(registers)?);
+        return Ok(query.into_request(registers.flag(n::STALE)?));
     }
     Ok(request)
 }

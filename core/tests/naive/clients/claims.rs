@@ -68,6 +68,7 @@ impl Clients {
             pool: None,
             detached: false,
             trust_rule: None,
+            required_limits: None,
             value: None,
             life,
             wait_ms: wait_of(claim.wait),

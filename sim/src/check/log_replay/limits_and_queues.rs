@@ -142,6 +142,10 @@ impl LogReplay {
                 let pairs = acquire.parts.indirect();
                 pairs.is_some_and(|pairs| self.permits.is_valid_refusal(limit, &pairs.key))
             }
+            (Refusal::LimitNotApplicable { name }, Operation::Acquire(acquire)) => {
+                marks.hit(Mark::RequiredLimitMissing);
+                self.permits.find_unmet_limit(acquire) == Some(name)
+            }
             (Refusal::NoItem, Operation::Acquire(acquire)) => acquire.parts.is_for_item(),
             (Refusal::NoSuchLimit, Operation::SetLimit { name, .. }) => {
                 let limit = name.split_once('/');

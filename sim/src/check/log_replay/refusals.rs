@@ -23,7 +23,7 @@ impl LogReplay {
             Refusal::Quota { what: table } => {
                 self.check_table_full_refusal(command, *table, errors, marks)
             }
-            Refusal::UserFull(_) | Refusal::RestoreFreeze { .. } => {
+            Refusal::UserFull(_) | Refusal::MetadataFull { .. } | Refusal::RestoreFreeze { .. } => {
                 errors.record("no refusal without its reason", format!("{refusal:?}"));
             }
             Refusal::ZoneClosed => self.check_zone_closed_refusal(command, errors, marks),
@@ -50,7 +50,7 @@ impl LogReplay {
             Refusal::NotHeld => marks.hit(Mark::NotHeld),
             Refusal::Over => marks.hit(Mark::RetriedAfterTheEnd),
             Refusal::NotLeased => marks.hit(Mark::NotLeased),
-            Refusal::NoSuchTicket => marks.hit(Mark::NoSuchTicket),
+            Refusal::NoSuchTicket | Refusal::TicketHasLimits => marks.hit(Mark::NoSuchTicket),
             Refusal::NoSuchSession => marks.hit(Mark::NoSuchSession),
             Refusal::Entered { .. } => marks.hit(Mark::Entered),
             Refusal::Converting => marks.hit(Mark::Converting),
@@ -60,6 +60,7 @@ impl LogReplay {
             Refusal::Outdated => marks.hit(Mark::CameTooLate),
             Refusal::Limited { .. }
             | Refusal::NoSuchLimit
+            | Refusal::LimitNotApplicable { .. }
             | Refusal::GroupInUse { .. }
             | Refusal::OtherGroup
             | Refusal::NoItem

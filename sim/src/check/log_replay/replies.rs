@@ -8,6 +8,7 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{self, ConfigRelation};
 use tenure_core::machine::{Machine, StateScope};
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
+use tenure_core::protocol::command::Mode;
 
 pub(super) mod effects_match_answers;
 pub(super) mod grants_match_claims;
@@ -78,8 +79,8 @@ impl LogReplay {
             Event::Answered {
                 command_id,
                 answer: other,
-            } => command_id.node == node && command_id.boot == boot && other == answer,
-            Event::Ended { answer: other, .. } => other == answer,
+            } => command_id.node == node && command_id.boot == boot && is_told_as(other, answer),
+            Event::Ended { answer: other, .. } => is_told_as(other, answer),
             Event::Offered { .. }
             | Event::PassedOver { .. }
             | Event::Lost { .. }
@@ -133,4 +134,20 @@ impl LogReplay {
             },
         );
     }
+}
+
+/// Whether an answer is the logged one, perhaps without the names of some holders of permits.
+fn is_told_as(logged: &Answer, told: &Answer) -> bool {
+    let mut expected = logged.clone();
+    if let Answer::Refused(Refusal::Limited { by, .. } | Refusal::WaitTimeout { by }) =
+        &mut expected
+        && let Answer::Refused(refusal) = told
+    {
+        for (blocker, shown) in by.iter_mut().zip(refusal.clone().into_holders()) {
+            if shown.holder.is_empty() && matches!(shown.mode, Mode::Permits { .. }) {
+                blocker.holder.clear();
+            }
+        }
+    }
+    expected == *told
 }

@@ -8,6 +8,7 @@ use crate::commands::claim::wait_notices::{
 use crate::commands::claim::{booking, enclosing_locks};
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
+use crate::commands::lock::{exit_by_signal, listen_unless_ignored};
 use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
 use crate::output::client_errors::not_acquired_error;
 use crate::output::escape::terminal_safe_text;
@@ -15,6 +16,7 @@ use crate::output::exit::{Code, Exit};
 use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::server_log;
+use rustix::process::Signal;
 use std::io::{IsTerminal as _, stderr};
 use tenure_client::{Client, Error, Guard, LockRequest, Mode};
 use tenure_rt::{clock, select};
@@ -38,28 +40,39 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
         &acquire.view.service,
         acquire.claim.key.as_ref(),
     ))?;
+    let mut signals = listen_unless_ignored(|it| [Signal::INT, Signal::TERM].contains(it))?;
     let request = build_acquire_request(&client, acquire);
     let claim = request.clone().no_renewal().acquire();
     let newest = args.order.newest.as_ref();
     let has_terminal = stderr().is_terminal(); // cron would mail a further line
-    let claimed = select! { biased;
-        exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
-        never = print_refusals_while_waiting(request.clone()) => match never {},
-        never = print_holder_while_waiting(&client, request.clone(), &acquire.claim), if has_terminal => match never {},
-        claimed = claim_unless_overtaken(&client, newest, &acquire.claim, request, claim) => claimed,
+    let has_owner = acquire.owner.is_some();
+    let take = async {
+        let outcome = select! { biased;
+            exit = wait_for_end_of_job(watched.as_ref()) => Err(exit),
+            never = print_refusals_while_waiting(request.clone()) => match never {},
+            never = print_holder_while_waiting(&client, request.clone(), &acquire.claim), if has_terminal => match never {},
+            claimed = claim_unless_overtaken(&client, newest, &acquire.claim, request, claim) => claimed,
+        }?;
+        Ok::<_, Exit>(report_acquire_result(&client, outcome, &acquire.claim, has_owner).await)
     };
-    let outcome = match claimed {
-        Ok(outcome) => outcome,
-        Err(exit) => {
+    let taken = select! { biased;
+        signal = signals.recv() => Err(signal),
+        taken = take => Ok(taken),
+    };
+    let guard = match taken {
+        Ok(Ok(guard)) => guard?,
+        Ok(Err(exit)) => {
             close_client(client).await;
             return Err(match exit.code {
                 Code::Skipped => Exit::new(Code::NotAcquired, exit),
                 _ => exit,
             });
         }
+        Err(signal) => {
+            close_client(client).await; // withdraws the claim, also if it was just granted
+            std::process::exit(exit_by_signal(signal).into());
+        }
     };
-    let has_owner = acquire.owner.is_some();
-    let guard = report_acquire_result(&client, outcome, &acquire.claim, has_owner).await?;
     let proof = guard.proof();
     let print = || print_grant(guard.grant(), &proof.text(), acquire.view.output);
     let done = match &watched {
@@ -124,6 +137,9 @@ pub(crate) fn build_lock_request(
         request = request.and_key(part.key.clone(), part.mode);
     }
     request = claim.or.iter().cloned().fold(request, LockRequest::or_key);
+    for names in &claim.require_limit {
+        request = request.require_limit(names);
+    }
     if claim.overlap {
         request = request.overlapping();
     }

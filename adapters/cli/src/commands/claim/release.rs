@@ -20,10 +20,13 @@ pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
     let GrantRequest::NotOwned { other_holder } = sent else {
         return Ok(());
     };
+    let reason = describe_not_owned(&release.grant, other_holder.as_deref());
+    if release.strict {
+        return Err(Exit::new(Code::Lost, reason));
+    }
     // This succeeds, so that a machine can release at each start.
     let client = connect_client(&release.service)?;
     let closure = describe_closure(&client, &release.grant.name).await;
-    let reason = describe_not_owned(&release.grant, other_holder.as_deref());
     if other_holder.is_some() || closure.is_some() {
         warn_of_idle_release(&reason, closure);
     } else if !has_recent_events(&client, &release.grant.name).await {

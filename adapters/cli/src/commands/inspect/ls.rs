@@ -5,12 +5,14 @@ use crate::commands::tainted_prefixes;
 use crate::connect::all_zones::{ALL_ZONES, print_list};
 use crate::connect::native_client::{await_with_slow_notice, connect_client};
 use crate::output::exit::Exit;
+use crate::output::lock_fields::format_json_lock_name;
 use crate::output::lock_view::{COLUMNS, to_json, to_row};
 use crate::output::print::{self, OutputFormat};
 use crate::output::table::TablePrinter;
 use bytes::Bytes;
-use tenure_client::{Client, Error, Listing, LockView, Selector, codes};
-use tenure_core::base::limits::PAGE_MAX;
+use std::cell::Cell;
+use tenure_client::{Client, Error, HeldBy, Listing, LockView, Selector, codes};
+use tenure_core::base::limits::{HOLDERS_SHOWN_MAX, PAGE_MAX};
 use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::selector_including_reserved;
 use tenure_server::bodies::LockBody;
@@ -34,6 +36,7 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
         after: None,
         limit: PAGE_MAX,
     };
+    let held_by = ls.held_by.filter();
     let mut prefixes = find_tainted_prefixes(&client, ls).await?;
     loop {
         let read = async |selector| {
@@ -41,10 +44,9 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
                 selector,
                 ..listing.clone()
             };
-            match ls.freshness.stale {
-                true => client.list_stale(listing).await,
-                false => client.list(listing).await,
-            }
+            client
+                .list_held_by(listing, held_by.clone(), ls.freshness.stale)
+                .await
         };
         let seen = await_with_slow_notice(read_with_reserved_locks(
             ls.selector.as_ref(),
@@ -59,7 +61,7 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
         let page = seen.value;
         let first = std::mem::take(&mut prefixes);
         let locks = first.iter().chain(&page.locks);
-        let selected = locks.filter(|view| ls.held_by.selects(&LockBody::of(view)));
+        let selected = locks.filter(|view| is_listed(&held_by, &LockBody::of(view)));
         let shown = selected.take(rows_max).inspect(|_| rows_max -= 1);
         match ls.view.output {
             OutputFormat::Table => table.print_page(shown.map(|it| to_row(&LockBody::of(it))))?,
@@ -74,7 +76,10 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
 
 async fn list_locks_of_all_zones(ls: &LsArgs, rows_max: usize) -> Result<(), Exit> {
     let shows_reserved = ls.kinds.reserved || ls.view.output == OutputFormat::Table;
+    let held_by = ls.held_by.filter();
     let fields = [
+        ("owner", held_by.owner.clone()),
+        ("user", held_by.user.clone()),
         ("prefix", ls.prefix.clone()),
         ("selector", ls.selector.as_ref().map(ToString::to_string)),
         ("labels", ls.labels.as_ref().map(ToString::to_string)),
@@ -83,8 +88,33 @@ async fn list_locks_of_all_zones(ls: &LsArgs, rows_max: usize) -> Result<(), Exi
         ("reserved", Some(shows_reserved.to_string())),
         ("stale", Some(ls.freshness.stale.to_string())),
     ];
-    let cells = |lock: &LockBody| ls.held_by.selects(lock).then(|| to_row(lock));
-    print_list::<_, 5, 6>(&ls.view, "locks", &fields, rows_max, COLUMNS, cells).await
+    let has_begun = Cell::new(false);
+    let cells = |lock: &LockBody| {
+        has_begun.set(true);
+        is_listed(&held_by, lock).then(|| to_row(lock))
+    };
+    let print = |fields| print_list::<_, 5, 6>(&ls.view, "locks", fields, rows_max, COLUMNS, cells);
+    let [_, _, without_holder @ ..] = &fields;
+    match print(&fields).await {
+        Err(exit) if exit.is(codes::UNKNOWN_FIELD) && !has_begun.get() => {
+            print(without_holder).await
+        }
+        printed => printed,
+    }
+}
+
+/// Servers before version 0.5 do not filter by holders, and show only the first ones.
+fn is_listed(held_by: &HeldBy, lock: &LockBody) -> bool {
+    let mut holders = lock.holders.iter();
+    let is_listed = *held_by == HeldBy::default()
+        || holders.any(|it| held_by.matches(it.owner.as_bytes(), it.user.as_bytes()));
+    if !is_listed && lock.holders.len() >= HOLDERS_SHOWN_MAX {
+        let name = format_json_lock_name(&lock.lock);
+        eprintln!(
+            "tenure: warning: only the first {HOLDERS_SHOWN_MAX} holders of {name} were examined: upgrade the servers"
+        );
+    }
+    is_listed
 }
 
 /// Reads with a selector that also selects the locks of limits and work queues. JSON has them only

@@ -39,13 +39,17 @@ const NOT_FORWARDED: [Signal; 11] = [
     Signal::BUS,
 ];
 
-/// Starts to receive the signals that are forwarded. Those that this process ignores stay ignored,
-/// so that the command inherits that.
+/// Starts to receive the signals that are forwarded.
 pub(super) fn listen_for_forwarded() -> io::Result<Signals> {
+    listen_unless_ignored(|it| !NOT_FORWARDED.contains(it))
+}
+
+/// Starts to receive some signals. Those that this process ignores stay ignored, also for its children.
+pub(crate) fn listen_unless_ignored(is_wanted: impl Fn(&Signal) -> bool) -> io::Result<Signals> {
     let ignored = ignored_signals();
     let numbers = (1..=64).filter(|it| ignored >> (it - 1) & 1 == 0);
     let signals = numbers.filter_map(signal_from_number);
-    let mut signals = Vec::from_iter(signals.filter(|signal| !NOT_FORWARDED.contains(signal)));
+    let mut signals = Vec::from_iter(signals.filter(is_wanted));
     // The order of pending signals is unknown. With SIGCONT last, no job stays suspended by mistake.
     signals.sort_by_key(|signal| *signal == Signal::CONT);
     Signals::listen(signals.into_iter().map(Signal::as_raw))

@@ -312,7 +312,7 @@ fn exit_code_of_keeper(status: WaitStatus) -> u8 {
 /// and systemd counts death by SIGTERM as a clean stop, but not the exit status 143. This process
 /// can't remove its handler, but a new program has none, so it runs itself again. Returns an exit
 /// status only if that fails.
-pub(super) fn exit_by_signal(signal: i32) -> u8 {
+pub(crate) fn exit_by_signal(signal: i32) -> u8 {
     let mut command = reexec_command("tenure");
     let error = command.arg(RAISE_ARG).arg(signal.to_string()).exec();
     tracing::debug!(%error, "this process can't end by a signal");

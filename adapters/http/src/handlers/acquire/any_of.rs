@@ -8,6 +8,7 @@ use std::hash::{BuildHasher, RandomState};
 use tenure_core::base::hash::hash64_seeded;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
+use tenure_core::protocol::answer::Refusal;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{Key, KeyKind, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
@@ -115,6 +116,9 @@ async fn find_enough_locks(
     }
     // The status 404 says that no attempt has had an effect.
     match context.request_state(client, false).await? {
+        (RequestState::Released(_), slot) => {
+            Err(Problem::from_refusal(Refusal::RequestIdReused, None, slot))
+        }
         (RequestState::Ended(refusal), slot) => Err(Problem::from_refusal(refusal, None, slot)),
         (state, _) => FoundLocks::of_earlier_attempt(&state, wanted).ok_or_else(|| {
             Problem::not_found(match found.keys.len() {

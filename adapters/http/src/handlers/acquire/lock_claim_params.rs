@@ -100,6 +100,7 @@ impl ClaimParams {
             pool: candidates.pool,
             detached,
             trust_rule: None,
+            required_limits: self.require_limit.map(Bytes::from),
             count: self.lock_count.filter(|count| *count != 1),
             value: value.cloned().map(Bytes::from),
             owner: self.owner.map(Bytes::from),

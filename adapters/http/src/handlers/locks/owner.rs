@@ -10,12 +10,13 @@ use crate::response::dry_run::dry_run_response;
 use crate::response::json_document::{json_ok_at_slot, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::transport::body::Response;
+use std::ops::ControlFlow;
 use tenure_core::base::ids::{Fence, Slot};
 use tenure_core::base::token::TokenText;
 use tenure_core::node::input::{ClientRequest, Proof, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
-use tenure_core::query::{DryRun, HolderView};
+use tenure_core::query::{DryRun, HolderView, RequestState};
 
 /// What a request with an `owner` has found.
 pub(crate) enum OwnedGrant {
@@ -47,12 +48,36 @@ impl Context {
     }
 }
 
-/// The answer to a renewal by an owner that does not hold the lock.
-pub(super) fn nothing_to_renew(context: &Context, slot: Slot) -> HandlerResult {
+/// The answer to a renewal or a strict release by an owner that does not hold the lock.
+pub(super) fn not_held(context: &Context, slot: Slot) -> HandlerResult {
     match context.is_dry_run() {
         true => Ok(dry_run_response(DryRun::Fail(Refusal::NotHeld), &[], slot)),
         false => Err(Problem::from_refusal(Refusal::NotHeld, None, slot)),
     }
+}
+
+/// The proof for a strict release, or else its answer. That release is made under `marker`, so that the retry
+/// of one that has succeeded succeeds too.
+pub(super) async fn check_strictly(
+    context: &Context,
+    found: OwnedGrant,
+    marker: RequestMarker,
+) -> Result<ControlFlow<Response, Proof>, Problem> {
+    let (earlier, slot) = context.request_state(marker.identity(), false).await?;
+    Ok(ControlFlow::Break(match (earlier, found) {
+        (RequestState::Unknown, OwnedGrant::Held(proof)) => {
+            return Ok(ControlFlow::Continue(proof));
+        }
+        (RequestState::Released(fence), _) if !context.is_dry_run() => json_ok_at_slot(
+            slot,
+            &ReleasedBody::of(&context.lock_key(), fence, false, 0),
+        ),
+        (RequestState::Unknown, OwnedGrant::NotHeld(slot)) if !context.is_dry_run() => {
+            context.mark_as_done(marker).await?;
+            not_held(context, slot)?
+        }
+        _ => not_held(context, slot)?,
+    }))
 }
 
 /// The answer to a release by an owner that does not hold the lock. It succeeds, so that a machine can

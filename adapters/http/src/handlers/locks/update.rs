@@ -79,7 +79,7 @@ async fn renew(context: Context, mut fields: Box<UpdateParams>) -> HandlerResult
         None => context.grant_proof(fields.token, fields.signature, fields.session)?,
         Some(owner) => match Box::pin(context.find_owned_grant(owner, fields.token)).await? {
             OwnedGrant::Held(proof) => proof,
-            OwnedGrant::NotHeld(slot) => return owner::nothing_to_renew(&context, slot),
+            OwnedGrant::NotHeld(slot) => return owner::not_held(&context, slot),
         },
     };
     let request = ClientRequest::Renew {

@@ -34,7 +34,7 @@ use tenure_core::base::value_parsers::{
     ParsedDuration, parse_bool, parse_byte_size, parse_integer, trim_pasted_value,
 };
 use tenure_core::config::{Access, ElectionTimeout, Enforcement, Role};
-use tenure_core::protocol::command::Mode;
+use tenure_core::protocol::command::{Mode, parse_limit_names};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tags::Tags;
@@ -223,6 +223,7 @@ fields! {
         "Take the grant over from another process. It gets a new `token` and `fence`, so only one process can adopt it.";
     at_least: ParsedDuration = Checked(duration::parse_bounded_duration::<TTL_MS_MAX>), Duration, "10m",
         "Keep the lock closed until this long after its grant, but no longer than its lease would last. The response warns if the lease ends sooner.";
+    strict: bool = FLAG, Flag, "true", "With `owner`: fail with `not-held` if that owner does not hold the lock.";
     all_entries: bool = FLAG, Flag, "true", "Release the lock even if the session has taken it several times.";
     identifier: String = Custom(parsers::parse_session_name), TextOr(PAIRS), "web-1",
         "A name for the client: any text of at most 1 KiB, or pairs in any order, given like `key_values` or as text: `{app=\"web\"}`. It is unique among a user's open sessions in a zone. Text keeps its spelling; only a JSON object, and pairs in braces as Tenure prints them, are sorted.";
@@ -348,6 +349,8 @@ fields! {
     heartbeat: bool = FLAG, Flag, "true", "Send an event every 15 s, also while nothing happens.";
     limits: Key = Custom(parsers::parse_limit_pairs), TextOr(PAIRS), r#"repo="web", user="ann""#,
         "Also take permits of all limits that apply to these pairs, given like `key_values` or as text: `repo=\"web\", user=\"ann\"`.";
+    require_limit: String = Parsed(|text| parse_limit_names(text).ok(), "expected names of limits, separated by commas"), Text(NAME_BYTES_MAX), "per-repo",
+        "With `limits`: fail with `no-such-limit` unless these limits apply. Separate names by commas.";
     pairs: Key = Custom(parsers::parse_limit_pairs), Text(SELECTOR_BYTES_MAX), r#"repo="web", user="ann""#,
         "Only the limits that apply to a claim with these pairs, with their use for these values, on one page.";
     group: Group = Custom(parsers::parse_limit_group), TextOr(GROUP), "repo",
@@ -395,6 +398,8 @@ namesakes! {
         "Only matching pairs, such as `kind=\"web\"`. A limit has the pairs of its group and `_limit`, a channel its own and `_queue`, and a queue only `_queue`.";
     zone_group as group: String = WORD, Text(ZONE_NAME_BYTES_MAX), "perth", "The group of servers in which the zone is created. Not with other fields.";
     period_end as to: String = PLAIN, Text(TIME_BYTES_MAX), "now", "The end of the period, written like `from`. Default: `now`.";
+    holding_owner as owner: String = Custom(parsers::parse_owner), Text(OWNER_BYTES_MAX), "ann", "Only locks held under this owner.";
+    holding_user as user: String = WORD, Text(PRINCIPAL_BYTES_MAX), "ci", "Only locks that this user holds.";
     history_user as user: String = WORD, Text(PRINCIPAL_BYTES_MAX), "ci", "Only those of this authenticated user.";
     history_holder as holder: String = Custom(parsers::parse_bounded_text), Text(HOLDER_BYTES_MAX), "runner-14", "Only those with this text in the holder's name.";
     history_fence as fence: Fence = Parsed(|text| parse_integer(text).map(Fence::new), "expected the `fence` of a grant"),

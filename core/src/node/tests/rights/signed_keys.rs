@@ -27,7 +27,7 @@ fn signed_in(user: &str) -> (World, String) {
     )
 }
 
-fn set_clock(world: &mut World, seconds: u32) {
+pub(super) fn set_clock(world: &mut World, seconds: u32) {
     let time = START.plus(MS * 1000 * seconds);
     world.step(
         1,
@@ -49,7 +49,7 @@ fn submit_as(world: &mut World, identity: Identity, request: ClientRequest) -> T
     tag
 }
 
-fn last_failure(world: &World, tag: Tag) -> Option<Failure> {
+pub(super) fn last_failure(world: &World, tag: Tag) -> Option<Failure> {
     match world.reply(tag)? {
         Reply::Failed(failure) => Some(failure.clone()),
         _ => None,

@@ -56,6 +56,8 @@ fn pools_and_bookings_arrive_as_they_were_sent_in_golden_bytes() {
     let pool = || Pool::with_labels(Selector::parse("kind=android").unwrap()).map(Box::new);
     let named = Acquire { wait_ms: 9, owner: Some("qa".into()), ..Acquire::of(LockSet::one(path("a"), Mode::Exclusive), Lifetime::Lease { ttl_ms: 5000 }) };
     let pooled = Acquire { any: Some(0), pool: pool(), ..named.clone() };
+    let permits = LockSet::one(Key::from_pair_list("repo=web").unwrap().limited(1).unwrap(), Mode::Shared);
+    let limited = Acquire { parts: permits, required_limits: Some("a,b".into()), ..named.clone() };
     let queued = || decided(Answer::BookingQueued { ticket, position: 2 }, None);
     let cancelled = || decided(Answer::Cancelled { ticket }, None);
     assert_exchanges(include_str!("../../../../../tests/vectors/client_level_6.txt"), vec![
@@ -64,5 +66,6 @@ fn pools_and_bookings_arrive_as_they_were_sent_in_golden_bytes() {
         ("pool_booking", ClientRequest::Acquire(Acquire { detached: true, ..pooled }), queued()),
         ("cancel", ClientRequest::CancelBooking { owner: "qa".into(), key: Some(path("a")), pool: None }, cancelled()),
         ("cancel_pool", ClientRequest::CancelBooking { owner: "qa".into(), key: None, pool: pool() }, cancelled()),
+        ("required_limit", ClientRequest::Acquire(limited), decided(Answer::Queued { ticket, position: 2 }, None)),
     ]);
 }

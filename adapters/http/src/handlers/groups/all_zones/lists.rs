@@ -14,7 +14,9 @@ use tenure_core::base::hex::to_hex;
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::Key;
-use tenure_core::query::{LimitQuery, LimitView, Listing, LockView, Paging, QueueView, RowPage};
+use tenure_core::query::{
+    HeldBy, LimitQuery, LimitView, Listing, LockView, Paging, QueueView, RowPage,
+};
 
 documents! {
     /// A page of the locks of all zones.
@@ -60,15 +62,16 @@ documents! {
     }
 }
 
-struct Locks(Listing);
+struct Locks(Listing, HeldBy);
 struct Limits(Paging);
 struct Queues(Paging);
 
 pub(crate) async fn list_locks(context: Context, fields: Box<LocksParams>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     reject_field_if(fields.search.is_some(), "search", "it needs one zone")?;
+    let held_by = fields.held_by();
     let listing = read_listing(&context, *fields)?;
-    read_page(&context, listing.limit, &Locks(listing), is_stale).await
+    read_page(&context, listing.limit, &Locks(listing, held_by), is_stale).await
 }
 
 pub(crate) async fn list_limits(context: Context, fields: Box<QueuesParams>) -> HandlerResult {
@@ -102,7 +105,7 @@ impl ZoneList for Locks {
         if let Some(last) = after {
             LockCursor::from_view(last, &self.0.order).apply_to_listing(&mut listing);
         }
-        Query::List(listing)
+        Query::list_held_by(listing, self.1.clone())
     }
 
     fn rows(reply: Reply) -> Result<RowPage<LockView>, Problem> {

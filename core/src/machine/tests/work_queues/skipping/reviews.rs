@@ -108,3 +108,28 @@ fn no_claim_worker_or_change_overtakes_an_unfinished_review() {
         }
     }
 }
+
+#[test]
+fn a_worker_counts_in_an_override_that_is_added_during_its_search_or_its_offer() {
+    for is_offered in [false, true] {
+        let mut world = slow_world();
+        world.set_limit("per-host", "host", 5);
+        world.push_unwanted(0..10);
+        world.load([push_to(r#"host="up""#, 0)].into_iter());
+        let (ticket, _) = world.queued(RetryIdentity::None, wait(r#"host="up""#));
+        assert!(world.has_work());
+        if is_offered {
+            assert_eq!(offers(&world.finish_work()), [ticket]);
+        }
+        world.run(&set("per-host/up", r#"host="up""#, Some(5)));
+        if is_offered {
+            world.run(&Operation::Confirm { ticket });
+            assert_eq!(world.machine.grants_len(), 0, "it gets a new offer");
+        }
+        world.confirmed(ticket);
+        assert_eq!(
+            ["per-host", "per-host/up"].map(|it| world.limit_view(it).used),
+            [0, 1]
+        );
+    }
+}

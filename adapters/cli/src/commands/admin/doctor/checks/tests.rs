@@ -141,6 +141,7 @@ fn faults() -> Vec<Fault> {
         ("/config/freeze_ms", json!(7_200_000), Wrong, "the zones grant no new locks for another 2 h", "restore", "freeze=off"),
         ("/config/zones/0/state", json!("draining"), Wrong, "zone default grants no new locks: it is draining", "waiting clients", "state=open"),
         (full, used(1_000), Wrong, "the quota of zone default is used up: 1000 of 1000 locks", "refused", "zone default locks=N"),
+        ("/config/zones/0/used/crowded_by", json!("the prefix ci/"), Warning, "zone default has little or no room for values", "ci/", "tenure ls PREFIX"),
         (full, used(900), Warning, "the quota of zone default is nearly used up: 900 of 1000 locks", "refused", "ls --zone default"),
         ("/locks/0/holders/0", holder(7_200_000, None), Warning, "2 clients wait for a, which cron (user ci, owner db) has held for 2 h", "no ttl", "force-unlock a --fence 17"),
         ("/users/0/api_keys/0", json!({ "remaining_ms": 950_400_000, "ends_soon": true }), Warning, "an API key of ci expires in 11 days", "servers refuse", "tenure user key 'ci'"),

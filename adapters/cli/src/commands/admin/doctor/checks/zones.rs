@@ -13,6 +13,11 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = Vec::from_iter(freeze_ms.map(check_restore_freeze));
     for ZoneBody { settings, used } in zones {
         checks.extend(check_closed_zone(settings).filter(|_| freeze_ms.is_none()));
+        checks.extend(
+            used.crowded_by
+                .iter()
+                .map(|it| check_metadata_room(&settings.name, it)),
+        );
         let quota = &settings.quota;
         for (kind, used, max) in [
             ("locks", used.locks, quota.locks),
@@ -56,6 +61,14 @@ fn check_closed_zone(zone: &ZoneSettingsBody) -> Option<Check> {
             .with_cause(cause)
             .with_fix(fix),
     )
+}
+
+fn check_metadata_room(name: &str, crowded_by: &str) -> Check {
+    let summary = format!("zone {name} has little or no room for values, labels and taints");
+    let fix =
+        format!("remove those that are not needed; to list them: tenure ls PREFIX --zone {name}");
+    let check = alerts::QUOTA.problem(Severity::Warning, summary);
+    check.with_cause(crowded_by).with_fix(fix)
 }
 
 fn check_quota(name: &str, kind: &str, used: u64, max: Option<u64>) -> Option<Check> {
