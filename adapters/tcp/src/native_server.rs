@@ -425,10 +425,10 @@ impl NativeConnection {
         let caller = &client.identity;
         loop {
             let user = caller.user();
-            let is_anonymous = {
+            let (is_anonymous, silence_max) = {
                 let mut connection = lock(&self.connection);
                 connection.set_principal(user.principal());
-                connection.is_anonymous()
+                (connection.is_anonymous(), connection.silence_max())
             };
             *deadline = deadline.filter(|_| is_anonymous);
             if is_anonymous {
@@ -455,6 +455,9 @@ impl NativeConnection {
                 }
                 () = self.writer.wait_drained() => conn.report_drained().await,
                 read = reader.read(input) => return Ok(read?),
+                () = async { clock::sleep(silence_max.unwrap_or_default()).await }, if silence_max.is_some() => {
+                    return Err(io::Error::from(io::ErrorKind::TimedOut).into());
+                }
             }
         }
     }

@@ -5,6 +5,7 @@ use super::{Client, LinkId, Output};
 use crate::base::ids::{ClusterId, RequestId};
 use crate::base::time::HostTime;
 use crate::base::token::ApiKey;
+use crate::wire::client::ClientConnection;
 use alloc::string::String;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
@@ -13,6 +14,9 @@ use serde::{Deserialize, Serialize};
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a server may be silent before it is pinged, if something waits for it.
 const PING_AFTER: Duration = Duration::from_millis(500);
+/// How long this client may be silent before its server begins the grace period of its session. TCP alone
+/// takes 20 s to notice a dead machine.
+const SILENCE_MS_MAX: u32 = 3_000;
 /// After this many unanswered pings the client leaves the server.
 const MISSED_PINGS_MAX: u32 = 3;
 /// The pause after no server could be reached. It doubles each time.
@@ -374,6 +378,9 @@ impl Client {
         self.link.pinged_at = now;
         let id = self.next_request_id();
         self.link.open_ping.get_or_insert((id, now));
+        if self.is_session_connection_bound() {
+            ClientConnection::write_silence_limit(SILENCE_MS_MAX, &mut self.outgoing);
+        }
         self.connection.write_ping(id, &mut self.outgoing);
         self.schedule_wake(now.plus(PING_AFTER));
     }

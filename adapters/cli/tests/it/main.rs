@@ -19,6 +19,7 @@ mod harness;
 mod history;
 mod http;
 mod input;
+mod interrupted;
 mod job_control;
 mod key_protection;
 mod limits;

@@ -345,6 +345,11 @@ impl ClientConnection {
         requests::put_request(out, &mut self.session, id, client, request);
     }
 
+    /// Lets the next ping ask the server to close the connection after this long without input.
+    pub(crate) fn write_silence_limit(ms: u32, out: &mut BytesMut) {
+        ms.put(out, n::SILENCE_MS);
+    }
+
     /// Writes a ping.
     pub fn write_ping(&mut self, id: RequestId, out: &mut BytesMut) {
         put_fixed(out, n::REQUEST_ID, &id.get().to_be_bytes());

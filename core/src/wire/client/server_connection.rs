@@ -75,6 +75,7 @@ pub struct ServerConnection {
     /// How long they have waited at the server that has forwarded them.
     forwarded_age: Duration,
     member_lists: MemberListWriter,
+    silence_max: Option<Duration>,
 }
 
 /// Whether the answer may give the connection the right to use another session.
@@ -146,6 +147,11 @@ impl ServerConnection {
         self.principal
     }
 
+    /// After how long without input the client's last ping wants the connection closed.
+    pub const fn silence_max(&self) -> Option<Duration> {
+        self.silence_max
+    }
+
     /// About how much memory the commands take that are not executed yet.
     pub fn buffered_bytes(&self) -> usize {
         let recorded = self.prologue.as_ref().map_or(0, |it| it.recorded_bytes());
@@ -177,6 +183,7 @@ impl ServerConnection {
             principal,
             is_key_valid: false,
             signed_name: None,
+            silence_max: None,
             streams: Vec::new(),
             stream: 0,
             open: SequenceMap::default(),
@@ -434,6 +441,8 @@ impl ServerConnection {
         let to = self.reply_address();
         match execute {
             n::PING => {
+                let silence_ms = self.current_stream_registers().int(n::SILENCE_MS);
+                self.silence_max = silence_ms.filter(|ms| *ms > 0).map(Duration::from_millis);
                 self.write_members_if_due(config, out);
                 answers::put_pong(out, to, config);
             }

@@ -113,4 +113,7 @@ pub(super) enum CommandResult {
 
 /// The supervisor has ended the command, or has not started it, because the lock was about to expire.
 #[derive(Clone, Copy, Debug, Deserialize, Eq, PartialEq, Serialize)]
-pub(super) struct DeadlinePassed;
+pub(super) struct DeadlinePassed {
+    /// Whether SIGTERM was not enough.
+    pub(super) was_killed: bool,
+}

@@ -106,6 +106,10 @@ impl ExpiryTimer {
         self.last_step.is_some()
     }
 
+    pub(super) fn has_killed(&self) -> bool {
+        self.last_step == Some(ExpiryStep::Kill)
+    }
+
     /// Waits until the next step is due. Dropping the future loses nothing.
     pub(super) async fn next_step(&mut self) -> ExpiryStep {
         let Some(deadline) = self.deadline else {

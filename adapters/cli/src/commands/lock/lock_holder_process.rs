@@ -140,6 +140,12 @@ async fn hold_lock(
     );
     command.expires = lock.claim.expires.is_some();
     let result = command.wait().await;
+    if command.was_killed && !lock.claim.lock_delay.is_zero() {
+        // Its writes may still arrive. A release would skip the delay, and so would closing the session.
+        std::mem::forget(client);
+        guard.leave();
+        return result.map(drop);
+    }
     // If an operator revoked the lock, it is released as soon as the command has ended.
     if result.is_err() && !command.is_revoked() {
         return result.map(drop);
@@ -223,6 +229,8 @@ pub(super) struct GuardedCommand<'a> {
     deadline: LeaseDeadline,
     /// Whether the lock ends at a fixed time (`--expires`).
     expires: bool,
+    /// Whether the command got SIGKILL at the deadline.
+    was_killed: bool,
     has_warned_of_other_user: bool,
 }
 
@@ -252,6 +260,7 @@ impl<'a> GuardedCommand<'a> {
             margin,
             deadline,
             expires: false,
+            was_killed: false,
             has_warned_of_other_user: false,
         }
     }
@@ -266,11 +275,11 @@ impl<'a> GuardedCommand<'a> {
     pub(super) async fn wait(&mut self) -> Result<CommandResult, Exit> {
         let mut has_announced_revocation = false;
         let mut check_user_at = clock::now().plus(FIRST_USER_CHECK);
-        loop {
+        self.was_killed = loop {
             select! { biased;
                 finished = self.supervisor.wait_until_finished() => match finished {
                     Ok(result) => return Ok(result),
-                    Err(DeadlinePassed) => break,
+                    Err(DeadlinePassed { was_killed }) => break was_killed,
                 },
                 news = self.guard.changed() => match news {
                     GrantEvent::Until(until) => {
@@ -288,13 +297,13 @@ impl<'a> GuardedCommand<'a> {
                     GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
                     GrantEvent::Lost(loss) => return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await),
                 },
-                () = lease_clock::sleep_until(self.deadline.kill_at()) => break,
+                () = lease_clock::sleep_until(self.deadline.kill_at()) => break true,
                 () = sleep_until(check_user_at) => {
                     check_user_at = HostTime::MAX;
                     self.warn_if_unkillable();
                 }
             }
-        }
+        };
         Err(self.kill_after_lock_loss(self.termination_reason()).await)
     }
 

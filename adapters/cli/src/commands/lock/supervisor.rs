@@ -170,7 +170,8 @@ impl Supervisor {
             _ => self.expiry.has_fired(),
         };
         let result = if is_late {
-            Err(DeadlinePassed)
+            let was_killed = self.expiry.has_killed();
+            Err(DeadlinePassed { was_killed })
         } else {
             Ok(result)
         };
