@@ -1,6 +1,7 @@
 // Jobs that outlast their keys or cannot sign in, and released libraries with a signed key.
 
 import assert from "node:assert/strict";
+import { getEventListeners } from "node:events";
 import { createServer } from "node:http";
 import { createConnection } from "node:net";
 import { resolve } from "node:path";
@@ -12,6 +13,7 @@ import { example, Site } from "./site.mjs";
 
 const { Job } = await import(resolve("adapters/clients/node/action/test/job.mjs"));
 const { Workflow } = await import(resolve("adapters/clients/node/action/test/workflow.mjs"));
+const { requestIdToken } = await import(resolve("adapters/clients/node/action/id-token.mjs"));
 const RELEASE = "3d428976";
 const BRIEF = { repository_owner_id: "43" };
 const site = new Site();
@@ -59,6 +61,17 @@ test("the Action gets tokens through the runner's proxy, after a failure, and wh
   await site.shell("rm job*/tenure-login-*");
   await held.post();
   assert.equal(await userOf("deploy/far"), undefined);
+});
+
+test("the Action's requests for tokens obey their signal, and add no listener each", async () => {
+  Object.assign(process.env, (await tokenService()).variables, { no_proxy: "*" });
+  const stop = new AbortController();
+  const request = () => requestIdToken(site.url, stop.signal).then(() => getEventListeners(stop.signal, "abort").length);
+  assert.equal(await request(), await request());
+  const pending = request();
+  stop.abort();
+  await assert.rejects(pending, { name: "AbortError" });
+  await assert.rejects(request(), { name: "AbortError" });
 });
 
 test("the Action keeps its lock, and its position in the queue, over several keys", async () => {

@@ -4,6 +4,7 @@ import { get } from "node:https";
 import { createConnection } from "node:net";
 import { json } from "node:stream/consumers";
 import { setTimeout } from "node:timers/promises";
+import { onAbort } from "../dist/cjs/abort.js";
 import { openTunnel } from "../dist/cjs/net/tunnel.js";
 import { Address, hostOf, portOf } from "../dist/cjs/settings/address.js";
 import { proxyChoiceOf } from "../dist/cjs/settings/proxy.js";
@@ -30,8 +31,11 @@ export async function requestIdToken(audience, signal) {
 /** GitHub is behind the runner's proxy, whichever one leads to the cluster.
  * @type {(url: Address, signal?: AbortSignal) => Promise<string>} */
 async function requestOnce(url, signal) {
+    signal?.throwIfAborted();
     const proxy = proxyChoiceOf("env", "HTTPS_PROXY", process.env)(url);
-    const socket = createConnection({ host: hostOf(proxy?.url ?? url), port: portOf(proxy?.url ?? url), signal });
+    const socket = createConnection({ host: hostOf(proxy?.url ?? url), port: portOf(proxy?.url ?? url) });
+    // The socket's own option `signal` leaves a listener behind, and Node.js warns of the eleventh.
+    const unregister = signal && onAbort(signal, () => socket.destroy(new Error("cancelled")));
     const timer = globalThis.setTimeout(() => socket.destroy(new Error("no answer")), TIMEOUT_MS);
     try {
         if (proxy) await openTunnel(socket, proxy, url);
@@ -44,6 +48,7 @@ async function requestOnce(url, signal) {
         command("add-mask", value);
         return value;
     } finally {
+        unregister?.();
         clearTimeout(timer);
         socket.destroy();
     }
