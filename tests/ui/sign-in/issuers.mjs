@@ -46,9 +46,11 @@ export class Provider {
   #client;
   #oidc;
 
-  /** @param {{ tls: object, dashboard: string, hasSecret: boolean }} options */
-  async start({ tls, dashboard, hasSecret }) {
-    this.url = `https://${await listen(createServer(tls, (request, response) => this.#serve(request, response)))}`;
+  /** @param {{ tls: object, dashboard: string, hasSecret: boolean, host?: string }} options */
+  async start({ tls, dashboard, hasSecret, host }) {
+    const server = createServer(tls, (request, response) => this.#serve(request, response));
+    if (host) await once(server.listen(443, host), "listening");
+    this.url = `https://${host ?? (await listen(server))}`;
     const proof = hasSecret ? { client_secret: CLIENT_SECRET } : { token_endpoint_auth_method: "none" };
     this.#client = { client_id: "tenure", application_type: "native", redirect_uris: [dashboard, "http://127.0.0.1/callback", "http://127.0.0.1/foreign"], ...proof };
     this.rotateKey();
