@@ -202,7 +202,7 @@ pub(crate) const fn refusal_name(refusal: &Refusal) -> &'static str {
         Refusal::Over => "refused: over",
         Refusal::Outdated => "refused: outdated",
         Refusal::NotLeased => "refused: not-leased",
-        Refusal::MetadataFull { .. } => unreachable!("only a node makes it"),
+        Refusal::MetadataFull { .. } => panic!("only a node makes it"),
         Refusal::NoSuchTicket | Refusal::TicketHasLimits => "refused: no-such-ticket",
         Refusal::SessionGone => "refused: session-gone",
         Refusal::SessionKilled => "refused: session-killed",
