@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 use std::{io, thread};
 
 /// Passes each connection to the next of its servers in turn, without health checks. If that server
@@ -16,6 +17,7 @@ pub struct Balancer {
 #[derive(Debug)]
 struct Shared {
     servers: Vec<SocketAddr>,
+    delay: Duration,
     is_over: AtomicBool,
     open: Mutex<Open>,
 }
@@ -40,10 +42,20 @@ impl Balancer {
     ///
     /// No port is free.
     pub fn start(servers: &[SocketAddr]) -> Self {
+        Self::start_with_delay(servers, Duration::ZERO)
+    }
+
+    /// Like [`Self::start`], but holds back the first bytes of each connection, as a busy server does.
+    ///
+    /// # Panics
+    ///
+    /// No port is free.
+    pub fn start_with_delay(servers: &[SocketAddr], delay: Duration) -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port is free");
         let address = listener.local_addr().expect("it is bound");
         let shared = Arc::new(Shared {
             servers: servers.to_vec(),
+            delay,
             is_over: AtomicBool::new(false),
             open: Mutex::default(),
         });
@@ -94,8 +106,11 @@ fn join(near: &TcpStream, far: &TcpStream, shared: &Shared) -> io::Result<()> {
     for (from, to) in [(near, far), (far, near)] {
         from.set_nodelay(true)?;
         shared.open().streams.push(from.try_clone()?);
-        let (mut from, mut to) = (from.try_clone()?, to.try_clone()?);
+        let mut from = from.try_clone()?;
+        let mut to = to.try_clone()?;
+        let delay = shared.delay;
         drop(thread::spawn(move || {
+            thread::sleep(delay);
             drop(io::copy(&mut from, &mut to));
             drop(from.shutdown(Shutdown::Both));
             drop(to.shutdown(Shutdown::Both));

@@ -29,8 +29,8 @@ pub(crate) const BINARY: &str = "application/octet-stream";
 /// The maximum size of an answer. The largest one is a page of the history, with long names that
 /// consist of escapes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
-/// How long one of several addresses may take to connect.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long an address may take to connect, unless a request allows more.
+pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// An HTTP request.
 #[derive(Clone, Copy, Debug)]
@@ -51,6 +51,8 @@ pub struct HttpRequest<'a> {
     pub api_key: Option<&'a str>,
     /// The log index for `Sent-After`, which [`send_to_host`] sets.
     pub sent_after: Option<u64>,
+    /// How long each address may take to connect, including the TLS handshake.
+    pub connect_timeout: Duration,
 }
 
 impl HttpRequest<'_> {
@@ -66,6 +68,7 @@ impl HttpRequest<'_> {
             traceparent: None,
             api_key: None,
             sent_after: None,
+            connect_timeout: CONNECT_TIMEOUT,
         }
     }
 
@@ -178,7 +181,8 @@ pub async fn send_to_host(
         ..*request
     };
     loop {
-        let connection = connect_first_reachable(dialer, name, &addresses).await?;
+        let connection =
+            connect_first_reachable(dialer, name, &addresses, request.connect_timeout).await?;
         let answer = connection.fetch_json(&request).await;
         let (status, document) =
             answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
@@ -215,10 +219,11 @@ async fn connect_first_reachable<'a>(
     dialer: &'a Dialer,
     name: &'a str,
     addresses: &[String],
+    timeout: Duration,
 ) -> io::Result<Connection<'a>> {
     let mut last = io::Error::from(io::ErrorKind::NotFound);
     for address in addresses {
-        match erase_type(dialer.dial_http(address, CONNECT_TIMEOUT)).await {
+        match erase_type(dialer.dial_http(address, timeout)).await {
             Ok((stream, ingress)) => {
                 return Ok(Connection {
                     stream,
@@ -315,7 +320,7 @@ impl Download {
     /// No server answers, or the answer is not HTTP.
     pub async fn start(dialer: &Dialer, name: &str, request: &HttpRequest<'_>) -> io::Result<Self> {
         let addresses = dialer.resolve(name).await?;
-        connect_first_reachable(dialer, name, &addresses)
+        connect_first_reachable(dialer, name, &addresses, request.connect_timeout)
             .await?
             .send(request)
             .await
@@ -434,7 +439,9 @@ pub async fn post_json(
 
 #[cfg(test)]
 mod tests {
-    use super::{HttpRequest, connect_first_reachable, percent_encode, send_to_host};
+    use super::{
+        CONNECT_TIMEOUT, HttpRequest, connect_first_reachable, percent_encode, send_to_host,
+    };
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr};
     use tenure_rt::net::{Dialer, Listener};
@@ -449,11 +456,11 @@ mod tests {
             let there = listener.local_addr().expect("it listens");
             let both = [gone.expect("it listened"), there].map(|it| it.to_string());
             assert!(
-                connect_first_reachable(&Dialer::PLAIN, "", &both[..1])
+                connect_first_reachable(&Dialer::PLAIN, "", &both[..1], CONNECT_TIMEOUT)
                     .await
                     .is_err()
             );
-            connect_first_reachable(&Dialer::PLAIN, "", &both)
+            connect_first_reachable(&Dialer::PLAIN, "", &both, CONNECT_TIMEOUT)
                 .await
                 .is_ok()
         });
@@ -523,6 +530,7 @@ mod tests {
             traceparent: Some("00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"),
             api_key: Some("tnr_a_b"),
             sent_after: Some(9),
+            connect_timeout: CONNECT_TIMEOUT,
         };
         let request = outgoing.build_form_request("h:1").unwrap();
         let headers = request.headers();

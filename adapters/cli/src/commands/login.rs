@@ -2,6 +2,7 @@
 
 use crate::args::{env_var_unless_empty, parse_endpoint, parse_http_address, path_parser};
 use crate::connect::credentials::describe_dial_error;
+use crate::connect::http::SLOW_CONNECT_TIMEOUT;
 use crate::connect::probe::{self, is_native_port};
 use crate::connect::saved_login::{
     self, LoginAddresses, SavedLogin, valid_addresses, write_private_file,
@@ -233,10 +234,16 @@ fn report_settings(me: &MeBody<'_>) {
     }
 }
 
+fn get_request<'a>(path: &'a str, api_key: Option<&'a str>) -> HttpRequest<'a> {
+    HttpRequest {
+        api_key,
+        connect_timeout: SLOW_CONNECT_TIMEOUT,
+        ..HttpRequest::get(path)
+    }
+}
+
 async fn fetch_json(dialer: &Dialer, at: &str, api_key: &str, path: &str) -> Result<Value, Exit> {
-    let mut request = HttpRequest::get(path);
-    request.api_key = Some(api_key);
-    let response = send_to_host(dialer, at, &request).await;
+    let response = send_to_host(dialer, at, &get_request(path, Some(api_key))).await;
     let (status, answer) = response.map_err(Exit::with_subject(Code::NoService, at))?;
     let code = match status {
         200 => return Ok(answer),
@@ -251,9 +258,7 @@ async fn fetch_json(dialer: &Dialer, at: &str, api_key: &str, path: &str) -> Res
 
 /// The certificate of the cluster's authority. A server without TLS has none.
 async fn fetch_authority(dialer: &Dialer, at: &str, api_key: &str) -> Result<Option<String>, Exit> {
-    let mut request = HttpRequest::get("/ca.crt");
-    request.api_key = Some(api_key);
-    let response = fetch_text(dialer, at, &request).await;
+    let response = fetch_text(dialer, at, &get_request("/ca.crt", Some(api_key))).await;
     let (status, pem) = response.map_err(Exit::with_subject(Code::NoService, at))?;
     Ok((status == 200).then_some(pem))
 }
@@ -280,7 +285,7 @@ async fn split_http_and_native(
     let mut http = Vec::new();
     let mut native = Vec::new();
     for at in addresses {
-        if is_native_port(dialer, at).await {
+        if is_native_port(dialer, at, SLOW_CONNECT_TIMEOUT).await {
             native.push(at.clone());
         } else {
             http.push(at.clone());
@@ -293,7 +298,7 @@ async fn split_http_and_native(
     let mut failures = Vec::new();
     let mut code = Code::NoService;
     for at in http {
-        match send_to_host(dialer, &at, &HttpRequest::get("/healthz")).await {
+        match send_to_host(dialer, &at, &get_request("/healthz", None)).await {
             Ok(_) => return Ok((at, native)),
             Err(error) => {
                 if is_other_cluster_error(&error) {
@@ -340,7 +345,7 @@ async fn endpoints_to_save(
     let check = |at: &String| {
         let dialer = dialer.clone();
         let at = at.clone();
-        spawn(async move { is_native_port(&dialer, &at).await })
+        spawn(async move { is_native_port(&dialer, &at, probe::TIMEOUT).await })
     };
     let checks: Vec<_> = own.iter().map(check).collect();
     let beside = parse_http_address(at)
@@ -348,7 +353,7 @@ async fn endpoints_to_save(
         .as_ref()
         .and_then(Options::native_beside);
     if let Some(beside) = beside.map(String::from).filter(|_| given.is_empty())
-        && is_native_port(dialer, &beside).await
+        && is_native_port(dialer, &beside, probe::TIMEOUT).await
     {
         given.push(beside);
     }

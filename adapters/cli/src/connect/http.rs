@@ -18,7 +18,7 @@ use tenure_core::base::value_parsers::Address;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
-use tenure_server::client::{Download, is_answer_lost, send_to_host};
+use tenure_server::client::{CONNECT_TIMEOUT, Download, is_answer_lost, send_to_host};
 pub(crate) use tenure_server::client::{HttpRequest, percent_encode};
 use tenure_server::console::progress::Progress;
 
@@ -27,6 +27,9 @@ const STRAGGLER_WAIT: Duration = Duration::from_millis(200);
 
 /// The pause before a request is repeated at a proxy.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// How long a busy or distant server may take to accept a connection, if the command has that time.
+pub(crate) const SLOW_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long to wait for an answer that needs no majority.
 const STALE_READ_TIMEOUT: Duration = Duration::from_secs(4);
@@ -119,6 +122,7 @@ pub(crate) async fn download(
     let api_key = credentials::api_key();
     let request = HttpRequest {
         api_key: api_key.as_deref(),
+        connect_timeout: connect_timeout(until, &addresses),
         ..HttpRequest::get(path)
     };
     let mut failures = Vec::new();
@@ -379,6 +383,7 @@ async fn send_with_failover(
     let request = &HttpRequest {
         traceparent: traceparent.as_deref(),
         api_key: api_key.as_deref(),
+        connect_timeout: connect_timeout(until, addresses),
         ..*request
     };
     let mut reason = None;
@@ -431,6 +436,12 @@ async fn send_with_failover(
             Exit::new(Code::NoService, silent.join("; "))
         }
     })
+}
+
+/// Leaves half of the time for the request, even if all addresses but the last are silent.
+fn connect_timeout(until: HostTime, addresses: &[String]) -> Duration {
+    let shares = u32::try_from(2 * addresses.len().max(1)).unwrap_or(u32::MAX);
+    (until.since(clock::now()) / shares).clamp(CONNECT_TIMEOUT, SLOW_CONNECT_TIMEOUT)
 }
 
 /// Whether a request may be sent again although a server may have executed it.

@@ -198,8 +198,8 @@ async fn probe_port(
 }
 
 /// Whether a server greets native clients at this address.
-pub(crate) async fn is_native_port(dialer: &Dialer, address: &str) -> bool {
-    match dialer.dial(address, TIMEOUT).await {
+pub(crate) async fn is_native_port(dialer: &Dialer, address: &str, timeout: Duration) -> bool {
+    match dialer.dial(address, timeout).await {
         Ok(stream) => matches!(read_greeting(stream).await, Greeting::Hello(_)),
         Err(_) => false,
     }

@@ -3,6 +3,7 @@
 use crate::suggested_commands::{ROOT, SecureServer, fails, shell, succeeds};
 use serde_json::Value;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
 use tenure_tests::balancer::Balancer;
 
 #[test]
@@ -35,6 +36,22 @@ fn a_user_needs_only_the_addresses_of_the_balancer() {
     assert!(good.any(|what| what == "1 of 1 answer"), "{found}");
     // A slow disk or a busy machine causes only warnings.
     assert!(checks.iter().all(|it| it["state"] != "wrong"), "{found}");
+}
+
+#[test]
+fn a_login_and_a_command_wait_for_handshakes_that_take_over_a_second() {
+    let server = SecureServer::start();
+    let here = server.folder.path();
+    let key = succeeds(here, &format!("tenure user add ann --admin {ROOT}"));
+    let address = |offset: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, server.port + offset));
+    let slow = Balancer::start_with_delay(&[address(0)], Duration::from_millis(1100));
+    let native = Balancer::start(&[address(1)]);
+    let hide = format!("http={} client={}", address(10), address(11));
+    succeeds(here, &format!("tenure member set 1 {hide} {ROOT}"));
+
+    let addresses = format!("{},{}", native.name(), slow.name());
+    succeeds(here, &format!("echo {key} | tenure login {addresses}"));
+    assert!(succeeds(here, "tenure user ls").contains("ann"));
 }
 
 #[test]
