@@ -11,6 +11,7 @@ use tenure_core::protocol::key::Key;
 use tenure_core::query::EventQuery;
 
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "most operations are claims")]
 pub(super) enum OpKind {
     Open,
     KeepAlive,

@@ -146,7 +146,7 @@ impl Connection {
                 Some(unread) if answer.status() >= StatusCode::BAD_REQUEST => {
                     answer
                         .headers_mut()
-                        .extend(unread.is_left().then_some((CONNECTION, CLOSE)));
+                        .extend(unread.has_bytes_left().then_some((CONNECTION, CLOSE)));
                 }
                 _ => {}
             }

@@ -28,7 +28,7 @@ impl UnreadBody {
         Body::new(WatchedBody(Some(Unfinished { body, sender })))
     }
 
-    pub(crate) fn is_left(mut self) -> bool {
+    pub(crate) fn has_bytes_left(mut self) -> bool {
         self.0.try_recv().is_ok()
     }
 
