@@ -4,6 +4,7 @@ use super::{Download, HttpRequest, Sender, connect_first_reachable, handshake};
 use http::header::CONNECTION;
 use serde_json::Value;
 use std::io;
+use std::time::Duration;
 use tenure_rt::net::Dialer;
 
 /// Connects at its first request. Replace it after an error, or to reach another server.
@@ -34,7 +35,7 @@ impl PersistentClient {
     ) -> io::Result<(u16, Value)> {
         let mut index = request.expect.map_or(0, |_| self.config_index);
         loop {
-            let open = self.connect(dialer, name).await?;
+            let open = self.connect(dialer, name, request.connect_timeout).await?;
             let attempt = HttpRequest {
                 sent_after: (request.method != "GET").then_some(index),
                 ..*request
@@ -54,14 +55,19 @@ impl PersistentClient {
     }
 
     /// A proxy may close the connection after any answer.
-    async fn connect(&mut self, dialer: &Dialer, name: &str) -> io::Result<&mut OpenConnection> {
+    async fn connect(
+        &mut self,
+        dialer: &Dialer,
+        name: &str,
+        timeout: Duration,
+    ) -> io::Result<&mut OpenConnection> {
         if let Some(mut open) = self.open.take()
             && open.sender.ready().await.is_ok()
         {
             return Ok(self.open.insert(open));
         }
         let addresses = dialer.resolve(name).await?;
-        let connection = connect_first_reachable(dialer, name, &addresses).await?;
+        let connection = connect_first_reachable(dialer, name, &addresses, timeout).await?;
         Ok(self.open.insert(OpenConnection {
             sender: handshake(connection.stream).await?,
             host: connection.host.into(),
