@@ -44,6 +44,50 @@ impl Groups {
     }
 }
 
+/// Each either works without a trace that the previous release cannot read, or is refused.
+fn offer_each_new_feature(groups: &Groups) {
+    for words in [
+        "user add gone",
+        "user rm gone",
+        "user add stays",
+        "label dev/1 os=14",
+        "label dev/2 os=15",
+        "acquire --labels os=14 --owner ann --ttl 1h",
+        "acquire --labels os>=15 --pick round-robin --owner eve --ttl 1h",
+        "renew dev/2 --owner eve --ttl 10m --shorten",
+        "ls --owner eve",
+        "release dev/2 --owner eve --strict",
+        "acquire --labels not(os=14) --owner eve --ttl 1h",
+        "acquire patient --wait 30d",
+        "limit add ci --group repo --max 3",
+        "push wide a=1,b=2,c=3,d=4,e=5",
+        "acquire a --zone lab --ttl 1h",
+    ] {
+        groups.operate(HOME, words);
+    }
+    let key = groups.first_key();
+    let id = key["hash"].as_str().expect("it is text");
+    let file = groups.folder.path().join("apply.toml");
+    std::fs::write(&file, "[zones.shop]\n").expect("there is room");
+    for words in [
+        "config set tunnel=on",
+        "user trust qa --issuer https://login.example --audience a --claim sub=b --name sub",
+        &format!("user extend-key {id}"),
+        &format!("user rm-key {id}"),
+        "acquire dev/1 --owner bob --ttl 1h --when-free",
+        "cancel dev/1 --owner bob",
+        "acquire dev/1 --wait 2d",
+        "acquire --limits repo=web --require-limit ci",
+        "export",
+        &format!("apply {}", file.display()),
+    ] {
+        groups.assert_refused_with(words, "upgrade");
+    }
+    let new_key = groups.folder.path().join("new.key");
+    let rotate = format!("token-key --rotate {}", new_key.display());
+    groups.assert_refused_with(&rotate, "repeat this command");
+}
+
 #[test]
 fn all_servers_of_all_groups_try_this_version_and_roll_back() {
     let Some(release) = Release::built_at_level(COUNTS_LEVEL) else {
@@ -64,28 +108,7 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
     let perth = groups.add_group("perth", 1).start;
     groups.operate(HOME, "zone lab group=perth");
     groups.wait_until_ready(perth);
-    for words in [
-        "user add gone",
-        "user rm gone",
-        "label dev/1 os=14",
-        "acquire --labels os=14 --owner ann --ttl 1h",
-        "acquire a --zone lab --ttl 1h",
-    ] {
-        groups.operate(HOME, words);
-    }
-    let id = groups.first_key()["hash"]
-        .as_str()
-        .expect("it is text")
-        .to_owned();
-    for words in [
-        "config set tunnel=on",
-        "user trust qa --issuer https://login.example --audience a --claim sub=b --name sub",
-        &format!("user extend-key {id}"),
-        &format!("user rm-key {id}"),
-        "acquire dev/1 --owner bob --ttl 1h --when-free",
-    ] {
-        groups.assert_refused_with(words, "upgrade");
-    }
+    offer_each_new_feature(&groups);
     assert!(
         text(&groups.try_operate(HOME, "doctor").stdout)
             .contains("level 5, until TENURE_MAX_LEVEL")
