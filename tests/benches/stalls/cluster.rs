@@ -169,14 +169,8 @@ impl Server {
         format!("/proc/{0}/task/{0}/schedstat", self.process)
     }
 
-    /// The processor time of all threads. It is exact while they sleep.
     pub(super) fn processor_time(&self) -> Duration {
-        let threads = fs::read_dir(format!("/proc/{}/task", self.process)).expect("it runs");
-        let nanos = threads.filter_map(|thread| {
-            let text = fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
-            text.split(' ').next()?.parse::<u64>().ok()
-        });
-        Duration::from_nanos(nanos.sum())
+        processor_time(self.process)
     }
 
     /// Anonymous memory, which leaves out the mapped log.
@@ -187,6 +181,16 @@ impl Server {
         let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<f64>().ok());
         kib.expect("the server runs") * 1024.0 / 1e6
     }
+}
+
+/// The processor time of all threads of a process. It is exact while they sleep.
+pub(super) fn processor_time(process: u32) -> Duration {
+    let threads = fs::read_dir(format!("/proc/{process}/task")).expect("it runs");
+    let nanos = threads.filter_map(|thread| {
+        let text = fs::read_to_string(thread.ok()?.path().join("schedstat")).ok()?;
+        text.split(' ').next()?.parse::<u64>().ok()
+    });
+    Duration::from_nanos(nanos.sum())
 }
 
 /// A number of a server's status.
@@ -206,7 +210,7 @@ fn poll<T>(label: &str, find: impl Fn() -> Option<T>) -> T {
 }
 
 /// Binds all threads of a process to one core.
-fn pin(process: u32, core: &str) {
+pub(super) fn pin(process: u32, core: &str) {
     run_taskset(["-acp", core, &process.to_string()]);
 }
 

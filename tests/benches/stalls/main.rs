@@ -3,8 +3,10 @@
 
 mod cluster;
 mod connection;
+mod crowd;
 mod groups;
 mod growth;
+mod light_client;
 mod longest_round;
 mod neighbours;
 mod populate;
@@ -30,6 +32,8 @@ enum Part {
     Growth,
     /// A move of a tenth of the locks to a second group, and what that group gives
     Groups,
+    /// Clients that connect at once over TLS, beside clients that hold locks
+    Crowd,
 }
 
 /// Measures whether a request or a tenant can stall real servers
@@ -40,12 +44,12 @@ enum Part {
 #[command(name = "cargo stalls")]
 pub(crate) struct Options {
     /// The parts to run
-    #[arg(value_enum, default_values = ["rounds", "neighbours", "growth", "groups"])]
+    #[arg(value_enum, default_values = ["rounds", "neighbours", "growth", "groups", "crowd"])]
     parts: Vec<Part>,
     /// Held locks. All other sizes of the state are in proportion
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
     locks: u32,
-    /// Servers, except for the parts `growth` and `groups`, which have single servers
+    /// Servers, except for the parts `growth` and `groups`, which have single servers, and `crowd`, which has three
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     servers: u8,
     /// Run the servers on core 0 and the load on core 1; in the part `groups`, each group on its own core. This needs `taskset`
@@ -54,6 +58,9 @@ pub(crate) struct Options {
     /// Requests that are sent at once
     #[arg(long, default_value_t = 1_000)]
     at_once: u32,
+    /// Clients that connect at once in the part `crowd`. A hundredth as many hold locks
+    #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(100..))]
+    crowd: u32,
     /// How long one load lasts
     #[arg(long, default_value_t = 1_000)]
     load_ms: u64,
@@ -104,6 +111,9 @@ pub(crate) fn run(options: &Options, print: Print<'_>) {
     }
     if has(Part::Groups) {
         groups::run(options, print);
+    }
+    if has(Part::Crowd) {
+        crowd::run(options, print);
     }
 }
 
