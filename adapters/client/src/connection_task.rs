@@ -289,16 +289,17 @@ impl Driver {
         loop {
             self.flush_outputs();
             let is_unused = self.is_finishing && self.is_unused();
-            let (inbox, world) = (&mut self.inbox, &mut self.io);
+            let is_connected = self.io.is_connected();
+            let inbox = &mut self.inbox;
             select! {
                 biased;
-                woken = world.wait(self.client.wake_at()) => self.on_wake(woken),
+                woken = self.io.wait(self.client.wake_at()) => self.on_wake(woken),
                 command = inbox.recv() => match command {
                     Some(command) => self.on_message_batch(command),
                     None => break,
                 },
                 () = wait_until_replaced(&mut self.credential_file) => self.reconnect(),
-                measured = self.latency.next_measurement(&mut self.client, &self.dialing) => self.step_core(measured),
+                measured = self.latency.next_measurement(&mut self.client, &self.dialing), if is_connected => self.step_core(measured),
                 _ = self.handles.recv(), if is_unused => inbox.close(),
             }
         }

@@ -6,11 +6,11 @@
 
 mod api_key;
 mod client_authorities;
+mod client_hello;
 mod cluster_authority;
 mod cluster_cert_verifier;
 mod external_host_connector;
 mod forwarded_client;
-#[cfg(not(madsim))]
 mod handshake_limit;
 mod operator_certs;
 mod peer_identity;
@@ -21,6 +21,7 @@ mod trusted_authorities;
 mod x509;
 
 pub use api_key::{TLS_KEY_MARK, authority_in_api_key, is_key_for_tls};
+pub use client_hello::ConnectionPurpose;
 pub use cluster_authority::{Authorities, AuthorityId, IssueError};
 pub use external_host_connector::ExternalTlsError;
 pub use external_host_connector::is_ca_as_server_error;
@@ -199,6 +200,7 @@ pub struct Connector {
     checker: Option<CertificateChecker>,
     /// The name that the certificate must have, if the other side is no server of a cluster.
     host: Option<ServerName<'static>>,
+    purpose: ConnectionPurpose,
 }
 
 impl Debug for Connector {
@@ -262,6 +264,10 @@ impl Connector {
         Self::from_config(config)
     }
 
+    pub(crate) fn with_purpose(self, purpose: ConnectionPurpose) -> Self {
+        Self { purpose, ..self }
+    }
+
     fn config_builder(trusted: TrustedAuthorities) -> ConfigBuilder<ClientConfig, WantsClientCert> {
         ClientConfig::builder_with_provider(Arc::clone(crypto_provider()))
             .with_protocol_versions(&[&version::TLS13])
@@ -276,6 +282,7 @@ impl Connector {
             config: Arc::new(config),
             checker: None,
             host: None,
+            purpose: ConnectionPurpose::Begin,
         }
     }
 }

@@ -92,6 +92,11 @@ pub(crate) async fn serve_with_auth_timeout(
         auth_timeout,
     });
     loop {
+        if listener.has_tls() {
+            // In a crowd, the node and connected clients get a turn after each new connection. Without
+            // TLS that would delay requests which have arrived already.
+            yield_now().await;
+        }
         let (incoming, from) = listener.accept().await;
         if !server.config.current().takes_clients() {
             tracing::debug!(%from, "a quorum-only server accepts no clients");

@@ -12,6 +12,11 @@ use serde::{Deserialize, Serialize};
 
 /// How long making a connection may take, and then how long the server may take to send its hello.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// After so many attempts in a row have timed out, the servers are probably overloaded.
+const QUICK_ATTEMPTS: u32 = 2;
+/// The longest timeout after that. Each new attempt would add to the load, whereas an open one is served
+/// as soon as its server has time. A client that has something to lose keeps the short timeout.
+const OVERLOAD_CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a server may be silent before it is pinged, if something waits for it.
 const PING_AFTER: Duration = Duration::from_millis(500);
 /// How long this client may be silent before its server begins the grace period of its session. TCP alone
@@ -79,6 +84,10 @@ pub(super) struct Link {
     is_answer_due: bool,
     /// The number of failed attempts since a connection was made.
     failures: u32,
+    /// The number of those that have timed out.
+    timeouts: u32,
+    /// The timeout of the current attempt.
+    timeout: Duration,
     /// The number of short connections since a quorum answered.
     short_lived: u32,
     /// Since when requests can be sent.
@@ -102,6 +111,8 @@ impl Link {
             missed_pings: 0,
             is_answer_due: false,
             failures: 0,
+            timeouts: 0,
+            timeout: CONNECT_TIMEOUT,
             short_lived: 0,
             ready_at: None,
             full_since: None,
@@ -151,6 +162,19 @@ impl Link {
 }
 
 impl Client {
+    /// How long the connection of the last [`Output::Connect`] may take.
+    pub const fn connect_timeout(&self) -> Duration {
+        self.link.timeout
+    }
+
+    /// Whether the client has a lock, a session or a request that a server may have received. It may
+    /// lose those while it has no connection.
+    pub fn has_work_in_progress(&self) -> bool {
+        !self.grants.is_empty()
+            || self.session.open.is_some()
+            || self.pending.values().any(|it| it.first_sent.is_some())
+    }
+
     pub(super) fn on_connected(&mut self, link: LinkId) {
         if self.link.is_current(link) && matches!(self.link.phase, LinkPhase::Connecting(_)) {
             self.link.phase = LinkPhase::AwaitingHello(self.now);
@@ -168,6 +192,7 @@ impl Client {
     pub(super) fn on_link_ready(&mut self) {
         self.link.phase = LinkPhase::Ready;
         self.link.failures = 0;
+        self.link.timeouts = 0;
         self.link.ready_at = self.link.ready_at.or(Some(self.now));
         self.send_unsent_requests();
         self.schedule_wake(self.now);
@@ -218,6 +243,11 @@ impl Client {
             Some(age) if age >= STABLE_LINK_AGE => self.link.short_lived = 1,
             Some(_) => self.link.short_lived = self.link.short_lived.saturating_add(1),
             None => self.link.failures = self.link.failures.saturating_add(1),
+        }
+        if let LinkPhase::Connecting(since) | LinkPhase::AwaitingHello(since) = self.link.phase
+            && self.now.since(since) >= self.link.timeout
+        {
+            self.link.timeouts = self.link.timeouts.saturating_add(1);
         }
         let target = self.next_target(age.is_some_and(|age| age >= STABLE_LINK_AGE));
         // Another server may work, so it is tried at once. After all have failed, the client pauses:
@@ -311,7 +341,8 @@ impl Client {
     }
 
     pub(super) fn on_quorum_confirmed(&mut self) {
-        (self.link.full_since, self.link.short_lived) = (None, 0);
+        self.link.full_since = None;
+        self.link.short_lived = 0;
         self.nearest.confirm_move();
     }
 
@@ -323,15 +354,16 @@ impl Client {
                 self.link.number += 1;
                 self.link.phase = LinkPhase::Connecting(now);
                 self.link.on_received(now);
+                self.link.timeout = self.choose_connect_timeout();
                 self.out.push(Output::Connect {
                     link: self.link.id(),
                     address: self.link.target.address.clone(),
                     is_learned: self.link.target.group.is_some(),
                 });
-                self.schedule_wake(now.plus(CONNECT_TIMEOUT));
+                self.schedule_wake(now.plus(self.link.timeout));
             }
             LinkPhase::Connecting(since) | LinkPhase::AwaitingHello(since) => {
-                let deadline = since.plus(CONNECT_TIMEOUT);
+                let deadline = since.plus(self.link.timeout);
                 match now >= deadline {
                     true => self.drop_link(),
                     false => self.schedule_wake(deadline),
@@ -348,6 +380,13 @@ impl Client {
                 }
                 self.ping_if_silent();
             }
+        }
+    }
+
+    fn choose_connect_timeout(&mut self) -> Duration {
+        match self.link.timeouts < QUICK_ATTEMPTS || self.has_work_in_progress() {
+            true => CONNECT_TIMEOUT,
+            false => self.jitter(OVERLOAD_CONNECT_TIMEOUT),
         }
     }
 

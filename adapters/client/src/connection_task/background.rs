@@ -11,6 +11,7 @@ use tenure_core::base::time::HostTime;
 use tenure_core::client::{CONNECT_TIMEOUT, LatencyProbe};
 use tenure_rt::net::{Dialer, is_local};
 use tenure_rt::sync::mpsc;
+use tenure_rt::tls::ConnectionPurpose;
 use tenure_rt::{clock, spawn};
 
 /// The least time between two look-ups of a name that has addresses.
@@ -86,8 +87,14 @@ impl Background {
     }
 
     /// Probes the addresses of a learned name until one has a result.
-    pub(super) fn start_probe(&self, name: String, probe: LatencyProbe, dialing: &Dialing) {
-        let dialer = dialing.dialer(true);
+    pub(super) fn start_probe(
+        &self,
+        name: String,
+        probe: LatencyProbe,
+        dialing: &Dialing,
+        purpose: ConnectionPurpose,
+    ) {
+        let dialer = dialing.dialer(true).with_purpose(purpose);
         let uses_http_ports = dialing.uses_http_ports();
         let sender = self.sender.clone();
         drop(spawn(async move {
@@ -129,7 +136,7 @@ async fn first_reached(
         }
         let round_trip = measure_round_trip(
             probe.restarted(),
-            dial_learned(dialer, &address, uses_http_ports),
+            dial_learned(dialer, &address, uses_http_ports, CONNECT_TIMEOUT),
         );
         if round_trip.await.is_some() {
             return Some(address);

@@ -2,6 +2,7 @@
 
 use super::background::{Background, Finished};
 use super::credential_file::{Credential, CredentialFile, CredentialFuture};
+use super::dialing::Urgency;
 use super::{BoxFuture, Dialing, Driver};
 use bytes::BytesMut;
 use std::future::pending;
@@ -58,6 +59,10 @@ impl DriverIo {
             timer: Box::pin(pending()),
             timer_at: HostTime::MAX,
         }
+    }
+
+    pub(super) const fn is_connected(&self) -> bool {
+        matches!(self.connection, ConnectionState::Up(..))
     }
 
     pub(super) fn disconnect(&mut self) {
@@ -125,7 +130,10 @@ impl Driver {
 
     pub(super) fn start_probe(&self, name: String, group: ClusterId) {
         let probe = self.client.new_probe_of_group(group);
-        self.io.background.start_probe(name, probe, &self.dialing);
+        let purpose = Urgency::of(&self.client).purpose;
+        self.io
+            .background
+            .start_probe(name, probe, &self.dialing, purpose);
     }
 
     pub(super) fn on_background_finished(&mut self, finished: Finished) {
@@ -174,7 +182,10 @@ impl Driver {
     }
 
     fn dial(&mut self, attempt: &Attempt) {
-        let connecting = self.dialing.dial(&attempt.address, attempt.is_learned);
+        let urgency = Urgency::of(&self.client);
+        let connecting = self
+            .dialing
+            .dial(&attempt.address, attempt.is_learned, urgency);
         self.io.connection = ConnectionState::Connecting(attempt.link, connecting);
     }
 
@@ -184,6 +195,7 @@ impl Driver {
         };
         match result {
             Ok(stream) => {
+                self.latency.restart_pause();
                 self.io.input.clear();
                 self.io.output = self.dialing.on_connected(&stream).into();
                 self.io.connection = ConnectionState::Up(link, Box::new(stream));

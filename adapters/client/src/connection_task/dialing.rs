@@ -7,15 +7,41 @@ use crate::settings::ClientCertificate;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 use tenure_core::base::value_parsers::Address;
-use tenure_core::client::CONNECT_TIMEOUT;
+use tenure_core::client::{CONNECT_TIMEOUT, Client};
 use tenure_rt::net::{Dialer, RouteError, Routes, Stream};
-use tenure_rt::tls::{authority_in_api_key, is_other_cluster_error};
+use tenure_rt::tls::{ConnectionPurpose, authority_in_api_key, is_other_cluster_error};
 
 /// The first bytes of an answer over HTTP.
 const HTTP: &[u8] = b"HTTP/";
 /// The most addresses whose kind of port is remembered. Those of a name may change for ever.
 const KNOWN_PORTS_MAX: usize = 256;
+
+/// How urgent one connection is.
+#[derive(Clone, Copy)]
+pub(super) struct Urgency {
+    pub(super) purpose: ConnectionPurpose,
+    pub(super) timeout: Duration,
+}
+
+impl Urgency {
+    pub(super) const MEASUREMENT: Self = Self {
+        purpose: ConnectionPurpose::Measure,
+        timeout: CONNECT_TIMEOUT,
+    };
+
+    /// That of the client's current attempt.
+    pub(super) fn of(client: &Client) -> Self {
+        Self {
+            purpose: match client.has_work_in_progress() {
+                true => ConnectionPurpose::Resume,
+                false => ConnectionPurpose::Begin,
+            },
+            timeout: client.connect_timeout(),
+        }
+    }
+}
 
 /// How one client connects.
 pub(super) struct Dialing {
@@ -118,24 +144,28 @@ impl Dialing {
     }
 
     /// Connects in the way that earlier answers at this address have shown.
-    pub(super) fn connect(&self, address: &str, is_learned: bool) -> BoxFuture<io::Result<Stream>> {
+    pub(super) fn connect(
+        &self,
+        address: &str,
+        is_learned: bool,
+        urgency: Urgency,
+    ) -> BoxFuture<io::Result<Stream>> {
         let native = self
             .native
             .get(address)
             .filter(|it| *it != address)
             .cloned();
         let address = address.to_owned();
-        let dialer = self.dialer(is_learned);
+        let Urgency { purpose, timeout } = urgency;
+        let dialer = self.dialer(is_learned).with_purpose(purpose);
         let uses_http_ports = self.uses_http_ports();
         Box::pin(async move {
             match native {
-                Some(native) => {
-                    dialer
-                        .dial_beside_http(&address, &native, CONNECT_TIMEOUT)
-                        .await
+                Some(native) => dialer.dial_beside_http(&address, &native, timeout).await,
+                None if is_learned => {
+                    dial_learned(&dialer, &address, uses_http_ports, timeout).await
                 }
-                None if is_learned => dial_learned(&dialer, &address, uses_http_ports).await,
-                None => dialer.dial_endpoint(&address, CONNECT_TIMEOUT).await,
+                None => dialer.dial_endpoint(&address, timeout).await,
             }
         })
     }
@@ -164,6 +194,7 @@ impl Dialing {
         &mut self,
         address: &str,
         is_learned: bool,
+        urgency: Urgency,
     ) -> BoxFuture<io::Result<Stream>> {
         let is_known = is_learned || self.native.contains_key(address);
         self.unknown_port = (!is_known).then(|| address.to_owned());
@@ -176,7 +207,7 @@ impl Dialing {
         } else if self.advice.is_none() {
             self.on_connect_error(&io::ErrorKind::TimedOut.into()); // the core's timeout reports nothing
         }
-        let connect = self.connect(address, is_learned);
+        let connect = self.connect(address, is_learned, urgency);
         let is_http_port = self.native.get(address).is_some_and(|it| it != address);
         match self.dialer.may_be_ingress(address)
             || self.dialer.uses_proxy_for(address)
@@ -222,6 +253,7 @@ pub(super) async fn dial_learned(
     dialer: &Dialer,
     native: &str,
     uses_http_ports: bool,
+    timeout: Duration,
 ) -> io::Result<Stream> {
     let http_address = || {
         let (host, port) = native.rsplit_once(':')?;
@@ -231,11 +263,7 @@ pub(super) async fn dial_learned(
         ))
     };
     match http_address().filter(|_| uses_http_ports) {
-        Some(http) => {
-            dialer
-                .dial_beside_http(&http, native, CONNECT_TIMEOUT)
-                .await
-        }
-        None => dialer.dial(native, CONNECT_TIMEOUT).await,
+        Some(http) => dialer.dial_beside_http(&http, native, timeout).await,
+        None => dialer.dial(native, timeout).await,
     }
 }

@@ -1,7 +1,7 @@
 //! Measures the round trips to all servers from time to time. The core's client decides on a move.
 
 use super::BoxFuture;
-use super::dialing::Dialing;
+use super::dialing::{Dialing, Urgency};
 use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -33,6 +33,13 @@ impl LatencyMonitor {
         Self {
             max_interval: every,
             phase: step,
+        }
+    }
+
+    /// Counts the pause from a new connection. A crowd that was slow to connect must not measure at once.
+    pub(super) fn restart_pause(&mut self) {
+        if matches!(self.phase, MeasurementPhase::Pausing(_)) {
+            self.phase = MeasurementPhase::Done;
         }
     }
 
@@ -74,7 +81,7 @@ fn measure_all_endpoints(
     let start = |address: String| {
         let task = spawn(measure_round_trip(
             client.new_probe(),
-            dialing.connect(&address, false),
+            dialing.connect(&address, false, Urgency::MEASUREMENT),
         ));
         (address, task)
     };

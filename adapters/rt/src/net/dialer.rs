@@ -4,7 +4,8 @@ use super::forward_proxy::ForwardProxy;
 use super::{RouteError, Routes, Socket, Stream, is_local, resolve_all, set_socket_options};
 use crate::clock;
 use crate::tls::{
-    AuthorityId, Connector, TlsStream, authority_in_api_key, is_key_for_tls, is_peer_without_tls,
+    AuthorityId, ConnectionPurpose, Connector, TlsStream, authority_in_api_key, is_key_for_tls,
+    is_peer_without_tls,
 };
 use std::io;
 use std::net::SocketAddr;
@@ -106,6 +107,13 @@ impl Dialer {
             tls: self.tls.as_ref().map(|tls| tls.to_cluster(authority)),
             ..self.clone()
         }
+    }
+
+    /// Connects in the same way, and tells the servers why.
+    #[must_use]
+    pub fn with_purpose(self, purpose: ConnectionPurpose) -> Self {
+        let tls = self.tls.map(|it| it.with_purpose(purpose));
+        Self { tls, ..self }
     }
 
     /// Passes these proxies, unless it has routes already.

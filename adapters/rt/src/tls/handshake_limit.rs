@@ -1,16 +1,73 @@
 //! Limits how many steps of handshakes are computed at once, and lets the newest go first.
 //!
-//! A client gives up after 2 s, and connects again. If more clients wait than can be served in that
+//! A client gives up after a few seconds, and connects again. If more clients wait than can be served in that
 //! time, a FIFO queue serves only those that are about to give up, and the retries keep it that long.
 //! With LIFO, a handshake that has begun also ends, so each one shortens the queue.
 
+use super::{ConnectionPurpose, Port};
 use crate::lock;
 use crate::sync::oneshot;
 use std::collections::VecDeque;
+use std::future::pending;
 use std::sync::Mutex;
 
+/// How many steps of each class are computed at the same time. Each has its own thread. So they do not
+/// block the thread that awaits them, and take little time from it when thousands of clients connect.
+const COMPUTED_AT_ONCE: usize = 2;
+
+/// The kind of a step. Each has a queue of its own, so that a crowd of new clients delays no other.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(super) enum HandshakeClass {
+    /// The first step with a new client.
+    NewClients,
+    /// The first step with a client that has something to lose.
+    ReturningClients,
+    /// The first step with a client that measures. It gets no turn while new clients wait.
+    Measurements,
+    /// The later steps with all these clients.
+    InProgress,
+    /// Servers that connect to this one, and all outgoing connections.
+    Others,
+}
+
+/// The right to compute one step.
+pub(super) struct Turn {
+    _permit: Option<LifoPermit>,
+}
+
+impl HandshakeClass {
+    pub(super) const fn of(port: Port, purpose: ConnectionPurpose) -> Self {
+        match (port, purpose) {
+            (Port::Peers, _) => Self::Others,
+            (_, ConnectionPurpose::Begin) => Self::NewClients,
+            (_, ConnectionPurpose::Resume) => Self::ReturningClients,
+            (_, ConnectionPurpose::Measure) => Self::Measurements,
+        }
+    }
+
+    pub(super) const fn for_later_steps(self) -> Self {
+        match self {
+            Self::Others => Self::Others,
+            _ => Self::InProgress,
+        }
+    }
+
+    pub(super) async fn turn(self) -> Turn {
+        static QUEUES: [LifoSemaphore; 5] = [const { LifoSemaphore::new(COMPUTED_AT_ONCE) }; 5];
+        // The simulator computes each step at once, and its machines would share the queues.
+        if cfg!(madsim) {
+            return Turn { _permit: None };
+        }
+        if self == Self::Measurements && QUEUES[Self::NewClients as usize].has_waiters() {
+            return pending().await;
+        }
+        let _permit = Some(QUEUES[self as usize].acquire().await);
+        Turn { _permit }
+    }
+}
+
 /// A semaphore whose permits go to the newest waiter.
-pub(super) struct LifoSemaphore(Mutex<WaiterStack>);
+struct LifoSemaphore(Mutex<WaiterStack>);
 
 struct WaiterStack {
     free: usize,
@@ -19,16 +76,20 @@ struct WaiterStack {
 }
 
 /// A permit. Dropping it passes it on.
-pub(super) struct LifoPermit(Option<&'static LifoSemaphore>);
+struct LifoPermit(Option<&'static LifoSemaphore>);
 
 impl LifoSemaphore {
-    pub(super) const fn new(free: usize) -> Self {
+    const fn new(free: usize) -> Self {
         let waiting = VecDeque::new();
         Self(Mutex::new(WaiterStack { free, waiting }))
     }
 
+    fn has_waiters(&self) -> bool {
+        !lock(&self.0).waiting.is_empty()
+    }
+
     /// Waits for a permit. The future may be dropped at any time.
-    pub(super) async fn acquire(&'static self) -> LifoPermit {
+    async fn acquire(&'static self) -> LifoPermit {
         let (give, receiver) = oneshot::channel();
         {
             let mut state = lock(&self.0);

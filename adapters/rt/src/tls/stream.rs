@@ -1,39 +1,27 @@
 //! A connection with TLS, as a stream of bytes.
 
+use super::client_hello::{ConnectionPurpose, read_client_hello};
 use super::cluster_cert_verifier::CertificateRole;
+use super::handshake_limit::{HandshakeClass, Turn};
 use super::peer_identity::CertificateChecker;
 use super::{AuthenticatedUser, Connector, PeerIdentity, Port, TlsAcceptor, handshake_error};
-use crate::clock;
 use crate::net::Socket;
 use crate::net::sync_io::{SyncIoAdapter, to_poll};
+use crate::{clock, run_blocking, select};
 use rustls::pki_types::ServerName;
-use rustls::{ClientConnection, Connection, Error, InvalidMessage, ServerConnection};
+use rustls::{ClientConnection, Connection, Error, InvalidMessage};
 use std::future::poll_fn;
 use std::io::{self, Read as _, Write as _};
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll, Waker, ready};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::TcpStream;
 
-/// How long a handshake may take.
+/// How long a client may take to begin a handshake, and then to finish it.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// How many handshakes of each kind are computed at the same time. Each has its own thread. So they
-/// do not block the thread that awaits them, and take little time from the others when thousands of
-/// clients reconnect together.
-#[cfg(not(madsim))]
-const COMPUTED_AT_ONCE: usize = 2;
-
-/// The kind of a handshake. Many clients must not delay the connections between servers.
-#[derive(Clone, Copy)]
-enum HandshakeClass {
-    /// Clients of the ports for clients.
-    Clients,
-    /// The later steps of their handshakes. New clients must not delay those that are almost connected.
-    InProgress,
-    /// Servers that connect to this one, and all outgoing connections.
-    Others,
-}
+/// How long a handshake may wait for its turn at a busy server.
+const TURN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The answer of an HTTP port to a client that does not use TLS.
 const FOR_PLAIN_HTTP: &str = "this port uses TLS: use https://\n";
@@ -61,9 +49,11 @@ impl TlsStream {
         let own = || ServerName::try_from(CertificateRole::Server.host_name());
         let name = with.host.clone().map_or_else(own, Ok);
         let name = name.map_err(io::Error::other)?;
-        let tls = ClientConnection::new(with.config.clone(), name).map_err(io::Error::other)?;
-        let session =
-            handshake_with_timeout(socket, tls.into(), None, HandshakeClass::Others).await?;
+        let protocols = with.purpose.protocols();
+        let tls = ClientConnection::new_with_alpn(with.config.clone(), name, protocols);
+        let tls = tls.map_err(io::Error::other)?.into();
+        let handshake = finish_handshake(socket, tls, HandshakeClass::Others);
+        let session = with_timeout(TURN_TIMEOUT, handshake).await?;
         let server = match &with.checker {
             Some(checker) => session.verify_peer(checker, HandshakeClass::Others).await?,
             None => PeerIdentity::fixed(AuthenticatedUser::Server),
@@ -73,17 +63,37 @@ impl TlsStream {
 
     /// Makes the handshake with a client, and returns its identity.
     pub(crate) async fn accept(
-        socket: Socket,
+        mut socket: Socket,
         with: &TlsAcceptor,
     ) -> io::Result<(Self, PeerIdentity)> {
-        let tls = ServerConnection::new(with.config.clone()).map_err(io::Error::other)?;
         let for_plain = (with.port == Port::Http).then_some(FOR_PLAIN_HTTP);
-        let queue = match with.port {
-            Port::Peers => HandshakeClass::Others,
-            Port::Clients | Port::Http => HandshakeClass::Clients,
+        let hello = read_client_hello(&mut socket, for_plain);
+        let hello = with_timeout(HANDSHAKE_TIMEOUT, hello).await?;
+        let class = HandshakeClass::of(with.port, ConnectionPurpose::of(&hello));
+        let mut early_bytes = Vec::new();
+        let turn = wait_for_turn(class, &mut socket, &mut early_bytes);
+        let turn = with_timeout(TURN_TIMEOUT, turn).await?;
+        let config = with.config.clone();
+        let answered = run_blocking(move || hello.into_connection(config)).await?;
+        drop(turn);
+        let class = class.for_later_steps();
+        let rest = async {
+            match answered {
+                Ok(mut tls) => {
+                    if !early_bytes.is_empty() {
+                        tls.read_tls(&mut &early_bytes[..])?;
+                    }
+                    finish_handshake(socket, tls.into(), class).await
+                }
+                Err((error, mut alert)) => {
+                    let mut bytes = Vec::new();
+                    alert.write_all(&mut bytes)?;
+                    Err(send_handshake_error(&mut socket, &bytes, &error, None).await)
+                }
+            }
         };
-        let session = handshake_with_timeout(socket, tls.into(), for_plain, queue).await?;
-        let caller = session.verify_peer(&with.checker, queue).await?;
+        let session = with_timeout(HANDSHAKE_TIMEOUT, rest).await?;
+        let caller = session.verify_peer(&with.checker, class).await?;
         Ok((session, caller))
     }
 
@@ -92,17 +102,18 @@ impl TlsStream {
     fn verify_peer(
         &self,
         checker: &CertificateChecker,
-        queue: HandshakeClass,
+        class: HandshakeClass,
     ) -> impl Future<Output = io::Result<PeerIdentity>> + use<> {
         let chain = self.tls.peer_certificates().map(<[_]>::to_vec);
-        let (at, checker) = (clock::since_1970(), checker.clone());
+        let at = clock::since_1970();
+        let checker = checker.clone();
         async move {
             if chain.is_none() {
                 return Ok(PeerIdentity::from_chain(None, at, &checker));
             }
             // Checking signatures takes time, too.
             let check = move || PeerIdentity::from_chain(chain.as_deref(), at, &checker);
-            run_on_worker_thread(queue, check).await
+            run_in_turn(class, check).await
         }
     }
 }
@@ -160,27 +171,36 @@ impl TlsAcceptor {
     }
 }
 
-async fn handshake_with_timeout(
-    socket: Socket,
-    tls: Connection,
-    for_plain: Option<&str>,
-    queue: HandshakeClass,
-) -> io::Result<TlsStream> {
-    let greeted = clock::timeout(
-        HANDSHAKE_TIMEOUT,
-        run_handshake(socket, tls, for_plain, queue),
-    );
+async fn with_timeout<T>(
+    timeout: Duration,
+    step: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
     let late = || io::Error::new(io::ErrorKind::TimedOut, "the TLS handshake takes too long");
-    greeted.await.unwrap_or_else(|| Err(late()))
+    clock::timeout(timeout, step).await.ok_or_else(late)?
 }
 
-async fn run_handshake(
+/// Fails as soon as the client has left, so that nothing is computed for it. Only a client with early
+/// data sends anything meanwhile, and its first byte ends this check.
+async fn wait_for_turn(
+    class: HandshakeClass,
+    socket: &mut Socket,
+    early_bytes: &mut Vec<u8>,
+) -> io::Result<Turn> {
+    let mut turn = pin!(class.turn());
+    select! { biased;
+        byte = socket.read_u8() => early_bytes.push(byte?),
+        turn = &mut turn => return Ok(turn),
+    }
+    Ok(turn.await)
+}
+
+async fn finish_handshake(
     mut socket: Socket,
     mut tls: Connection,
-    for_plain: Option<&str>,
-    mut queue: HandshakeClass,
+    class: HandshakeClass,
 ) -> io::Result<TlsStream> {
-    let (mut readable, mut ended) = (0, false);
+    let mut readable = 0;
+    let mut ended = false;
     loop {
         poll_fn(|context| poll_send(&mut socket, &mut tls, context)).await?;
         if !tls.is_handshaking() {
@@ -194,45 +214,48 @@ async fn run_handshake(
         if poll_fn(|context| poll_receive(&mut socket, &mut tls, context)).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        let computed = run_on_worker_thread(queue, move || {
+        let computed = run_in_turn(class, move || {
             let state = tls.process_new_packets();
             (tls, state)
         });
         let (back, state) = computed.await?;
         tls = back;
-        if matches!(queue, HandshakeClass::Clients) {
-            queue = HandshakeClass::InProgress;
-        }
         match state {
             Ok(state) => {
-                (readable, ended) = (state.plaintext_bytes_to_read(), state.peer_has_closed());
+                readable = state.plaintext_bytes_to_read();
+                ended = state.peer_has_closed();
             }
             Err(error) => {
-                send_handshake_error(&mut socket, &mut tls, &error, for_plain).await;
-                return Err(handshake_error(&error));
+                let mut alert = Vec::new();
+                while tls.write_tls(&mut alert)? > 0 {}
+                return Err(send_handshake_error(&mut socket, &alert, &error, None).await);
             }
         }
     }
 }
 
-/// Sends the reason for a failed handshake, in a form that the other side understands.
-async fn send_handshake_error(
+/// Sends the reason for a failed handshake, in a form that the other side understands, and returns
+/// it for this side.
+pub(super) async fn send_handshake_error(
     socket: &mut Socket,
-    tls: &mut Connection,
+    alert: &[u8],
     error: &Error,
     for_plain: Option<&str>,
-) {
+) -> io::Error {
     let is_plain = matches!(
         error,
         Error::InvalidMessage(InvalidMessage::InvalidContentType)
     );
-    let sent = match for_plain.filter(|_| is_plain) {
-        Some(text) => answer_plaintext_request(socket, text).await,
-        None => poll_fn(|context| poll_send(socket, tls, context)).await,
+    let send = async {
+        match for_plain.filter(|_| is_plain) {
+            Some(text) => answer_plaintext_request(socket, text).await,
+            None => socket.write_all(alert).await.and(socket.flush().await),
+        }
     };
-    if let Err(error) = sent {
+    if let Err(error) = send.await {
         tracing::debug!(%error, "a client can't be told why its handshake failed");
     }
+    handshake_error(error)
 }
 
 /// Answers a request without TLS, and reads the rest of it. If a socket is closed with unread
@@ -256,23 +279,13 @@ async fn answer_plaintext_request(socket: &mut Socket, text: &str) -> io::Result
     Ok(())
 }
 
-/// Computes something on another thread.
-#[cfg(not(madsim))]
-async fn run_on_worker_thread<T: Send + 'static>(
-    queue: HandshakeClass,
+/// Computes a step of a handshake on another thread.
+async fn run_in_turn<T: Send + 'static>(
+    class: HandshakeClass,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> io::Result<T> {
-    use super::handshake_limit::LifoSemaphore;
-    /// One for each kind of handshake.
-    static TURNS: [LifoSemaphore; 3] = [const { LifoSemaphore::new(COMPUTED_AT_ONCE) }; 3];
-    let _place = TURNS[queue as usize].acquire().await;
-    crate::run_blocking(work).await
-}
-
-/// The simulator has only one thread.
-#[cfg(madsim)]
-async fn run_on_worker_thread<T>(_: HandshakeClass, work: impl FnOnce() -> T) -> io::Result<T> {
-    Ok(work())
+    let _turn = class.turn().await;
+    run_blocking(work).await
 }
 
 /// Sends all pending TLS records.

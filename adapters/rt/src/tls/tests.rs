@@ -11,6 +11,7 @@ use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use tenure_core::node::Secrets;
 
+mod crowd;
 mod dates;
 mod key_exchange;
 mod operator_certs;

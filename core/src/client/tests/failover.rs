@@ -32,6 +32,38 @@ fn the_only_address_is_dialed_again_when_its_server_has_no_quorum() {
     assert!(is_ok(&world.outputs[0], call));
 }
 
+/// The timeouts of the next four attempts, in seconds, if no server answers.
+fn timeouts_of_silent_attempts(mut world: World) -> [u64; 4] {
+    world.dead = vec![0, 1];
+    world.fail_over();
+    [(); 4].map(|()| {
+        let attempts = world.servers.len();
+        let timeout = world.client.connect_timeout();
+        let began = world.now;
+        while world.servers.len() == attempts {
+            world.advance(10);
+        }
+        assert!(world.now.since(began) + Duration::from_secs(1) > timeout);
+        timeout.as_secs()
+    })
+}
+
+#[test]
+fn after_two_timeouts_only_a_client_with_nothing_to_lose_waits_longer() {
+    let timeouts = timeouts_of_silent_attempts(World::without_session());
+    assert!(matches!(timeouts, [2, 2, 4..8, 4..8]), "{timeouts:?}");
+    let mut holds = World::without_session();
+    holds.call(acquire(Lifetime::Lease { ttl_ms: 60_000 }, 0));
+    holds.answer(&granted(Lifetime::Lease { ttl_ms: 60_000 }));
+    let mut waits = World::without_session();
+    waits.call(acquire(LEASE, 60_000));
+    waits.answer(&queued());
+    for world in [holds, waits, World::with_session()] {
+        assert!(world.client.has_work_in_progress());
+        assert_eq!(timeouts_of_silent_attempts(world), [2; 4]);
+    }
+}
+
 #[test]
 fn a_server_that_stays_full_is_left() {
     for failure in [Failure::Busy, Failure::DiskFull] {

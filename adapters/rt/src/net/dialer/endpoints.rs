@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// A tunnel is tried too if the native port is silent for so long, as behind a firewall.
 const SILENT_PORT_DELAY: Duration = Duration::from_millis(50);
-/// The further delay if the port is open. A crowd of clients must not double its own handshakes.
+/// The least further delay if the port is open. A crowd of clients must not double its own handshakes.
 const OPEN_PORT_DELAY: Duration = Duration::from_millis(1500);
 
 impl Dialer {
@@ -156,7 +156,7 @@ impl Dialer {
         let delayed = async {
             clock::sleep(SILENT_PORT_DELAY).await;
             if is_open.load(Ordering::Relaxed) {
-                clock::sleep(OPEN_PORT_DELAY).await;
+                clock::sleep(OPEN_PORT_DELAY.max(timeout * 3 / 4)).await;
             }
             (&mut tunnel).await
         };
