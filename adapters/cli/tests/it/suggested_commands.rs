@@ -190,6 +190,16 @@ fn a_missing_zone_user_or_login_is_created_as_advised() {
 }
 
 #[test]
+fn removing_a_missing_zone_advises_no_change_of_another_one() {
+    let server = SecureServer::start();
+    let refusal = fails(server.folder.path(), &format!("tenure zone rm shop {ROOT}"));
+    assert!(
+        refusal.contains("no zone shop") && !refusal.contains("locks=none"),
+        "{refusal}"
+    );
+}
+
+#[test]
 fn the_fix_of_doctor_opens_a_zone() {
     let server = SecureServer::start();
     let here = server.folder.path();

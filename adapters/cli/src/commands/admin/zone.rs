@@ -6,12 +6,14 @@ use crate::commands::admin::config_change::{
 };
 use crate::commands::admin::group_freezes::warn_of_frozen_groups;
 use crate::connect::http::{self, percent_encode};
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::table::TablePrinter;
 use serde_json::Value;
 use std::io::IsTerminal as _;
+use tenure_client::codes;
 use tenure_core::config::HOME_NAME;
 
 pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
@@ -50,7 +52,16 @@ async fn change_zone(
     let path = format!("/v1/zones/{}", percent_encode(name));
     let form = split_settings(settings)?;
     let sets_state = form.iter().any(|(name, _)| *name == "state");
-    let changed = send_config_change(method, &path, form, zone.expect, &zone.view.service).await?;
+    let changed = send_config_change(method, &path, form, zone.expect, &zone.view.service).await;
+    let changed = changed.map_err(|mut exit| {
+        // The usual advice would create the zone in which the user works.
+        if exit.is(codes::UNKNOWN_ZONE) {
+            let name = terminal_safe_text(name);
+            exit.message =
+                format!("there is no zone {name} (unknown-zone): `tenure zone ls` lists the zones");
+        }
+        exit
+    })?;
     if sets_state {
         warn_of_frozen_groups(&zone.view.service).await;
     }
