@@ -179,7 +179,7 @@ pub(crate) struct GrantProofArgs {
     #[arg(long, env = super::env_var_unless_empty("TENURE_TOKEN"), hide_env_values = true, value_parser = parse_token,
           required_unless_present = "owner")]
     pub(crate) token: Option<TokenText>,
-    /// Owner that you gave to `tenure acquire`. Use it instead of --token, which is then ignored.
+    /// Owner that you gave to `tenure acquire`. Use it instead of --token. If you give both, the owner counts.
     #[arg(long, value_name = "NAME", value_parser = parse_owner, conflicts_with = "key")]
     pub(crate) owner: Option<String>,
     /// File with the private key that was given to `tenure acquire`.
