@@ -4,6 +4,7 @@ use crate::response::json_document::{BlockerBody, documents, utf8_lossy};
 use std::borrow::Cow;
 use tenure_core::base::ids::Fence;
 use tenure_core::protocol::answer::{Blocker, Refusal};
+use tenure_core::protocol::command::Mode;
 use tenure_core::query::{HolderView, LockView};
 
 #[derive(Debug)]
@@ -24,6 +25,10 @@ impl BlockingHolder {
 
     pub(crate) const fn fence(&self) -> Fence {
         self.blocker.fence
+    }
+
+    pub(crate) const fn has_permits(&self) -> bool {
+        matches!(self.blocker.mode, Mode::Permits { .. })
     }
 
     /// `view` is the answer to `Query::Holder`.

@@ -491,9 +491,11 @@ fn a_full_limit_names_only_the_holders_that_the_user_may_read() {
         let world = World::real().await;
         world.put_limit("a", "group=kind&max=2").await;
         world
-            .claim("limits=kind=ci,repo=web&holder=colleague")
+            .claim("limits=kind=ci,repo=web&holder=colleague&owner=our-team")
             .await;
-        world.claim("limits=kind=ci,repo=db&holder=stranger").await;
+        world
+            .claim("limits=kind=ci,repo=db&holder=stranger&owner=strangers")
+            .await;
         let key = super::users::add(&world, "ann", "lock %7Brepo=web,*%7D").await;
         for options in ["", "&wait=10ms", "&explain=true"] {
             let address = format!("/v1/locks?limits=kind=ci,repo=web{options}");
@@ -501,6 +503,10 @@ fn a_full_limit_names_only_the_holders_that_the_user_may_read() {
             assert!(
                 text.contains("colleague") && !text.contains("stranger"),
                 "{options}: {text}"
+            );
+            assert!(
+                options.contains("explain") || text.contains("our-team"),
+                "{text}"
             );
             assert!(world.post(&address).await.text.contains("stranger"));
         }

@@ -15,7 +15,6 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 
 async fn find_holder(context: &Context, fence: Fence, is_stale: bool) -> Option<LockView> {
     let query = Query::Holder { fence }.into_request(is_stale);
-    let context = context.for_internal_query();
     match clock::timeout(LOOKUP_TIMEOUT, context.query_node(query))
         .await?
         .ok()?
@@ -47,8 +46,15 @@ pub(crate) async fn describe_holders(
     mut problem: Problem,
     names_locks: bool,
 ) -> Problem {
+    let internal = context.for_internal_query();
     for holder in problem.holders_mut() {
-        if let Some(view) = find_holder(context, holder.fence(), true).await {
+        // The permits of a limit may be held under pairs that the client may not read.
+        let reader = if holder.has_permits() {
+            context
+        } else {
+            &internal
+        };
+        if let Some(view) = find_holder(reader, holder.fence(), true).await {
             holder.add_details(view, names_locks);
         }
     }
@@ -61,6 +67,6 @@ pub(crate) async fn min_hold_warning(
     fence: Fence,
     at_least_ms: u64,
 ) -> Option<String> {
-    let view = find_holder(context, fence, false).await?;
+    let view = find_holder(&context.for_internal_query(), fence, false).await?;
     view.holders.first()?.min_hold_warning(at_least_ms)
 }
