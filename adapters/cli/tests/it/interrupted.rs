@@ -69,4 +69,6 @@ fn the_grace_period_begins_when_the_holder_is_silent() {
     let ended = job.wait_with_output().expect("it is a child");
     assert_eq!(ended.status.code(), Some(74), "{ended:?}");
     assert!(next.status.success(), "{next:?}");
+    let reason = String::from_utf8_lossy(&ended.stderr);
+    assert!(!reason.contains("before another client"), "{reason}");
 }

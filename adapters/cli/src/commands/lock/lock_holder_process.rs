@@ -325,7 +325,11 @@ impl<'a> GuardedCommand<'a> {
         } else {
             "no server answered in time, or the API key or its permission was removed"
         };
-        format!("{reason}; the command was stopped before another client could get the lock")
+        let outcome = match self.deadline.has_lease_ended() {
+            true => "the command was stopped, but another client may have got the lock first",
+            false => "the command was stopped before another client could get the lock",
+        };
+        format!("{reason}; {outcome}")
     }
 
     async fn kill_after_lock_loss(&mut self, reason: String) -> Exit {
