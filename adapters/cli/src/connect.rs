@@ -12,3 +12,4 @@ pub(crate) mod probe;
 pub(crate) mod root_check;
 pub(crate) mod saved_login;
 pub(crate) mod sign_in;
+mod test_isolation;

@@ -3,7 +3,7 @@
 
 use crate::args::{has_credential_variable, piped_secrets};
 use crate::connect::sign_in::{id_token, renewal};
-use crate::connect::{notes, saved_login};
+use crate::connect::{notes, saved_login, test_isolation};
 use crate::output::exit::{Code, Exit};
 use crate::output::suggested_commands;
 use std::os::unix::fs::FileTypeExt as _;
@@ -50,10 +50,12 @@ pub(crate) fn init(
     has_zone: bool,
     patience: Option<Duration>,
 ) -> Result<(), Exit> {
+    test_isolation::check_settings_are_open()?;
     let access = match root {
         Some(root) => root_credentials(root, explicit, has_zone)?,
         None => user_credentials(read_user_settings(explicit, has_zone, patience)?),
     };
+    test_isolation::check_endpoints(&access.settings.endpoints())?;
     for warning in access.settings.warnings() {
         notes::warn_once(warning);
     }

@@ -1,7 +1,7 @@
 //! Commands find their cluster, and keep it while its servers change.
 
-use crate::commands::wait_until;
-use crate::runner::{RunningProcess, free_ports};
+use crate::commands::{Service, wait_until};
+use crate::runner::{RunningProcess, assert_fails, free_ports};
 use crate::suggested_commands::{ROOT, SecureServer, fails, printed, run, shell, succeeds};
 use std::fs;
 use std::net::TcpListener;
@@ -255,4 +255,36 @@ fn commands_go_on_at_the_next_address_of_a_name() {
         !report.contains("no server answers at locks.test"),
         "{report}"
     );
+}
+
+#[test]
+fn the_commands_of_an_isolated_test_reach_only_test_servers() {
+    let real = Service::start();
+    let test = Service::start();
+    let url = format!("http://{}", test.http());
+    let isolated = |service: &Service, words: &[&str]| {
+        let mut command = service.command(words);
+        command.env("TENURE_TEST_SERVERS", &url);
+        command
+    };
+    let data = real.file("data");
+    for mut command in [
+        isolated(&real, &["acquire", "a"]),
+        isolated(&test, &["acquire", "a", "--endpoints", &real.http()]),
+        isolated(&real, &["zone", "shop", "locks=1", "--root", &data]),
+    ] {
+        assert_fails(&command.output().expect("it runs"), 78, &["no test server"]);
+    }
+    let mut blocked = isolated(&test, &["ls"]);
+    blocked.env("TENURE_CLIENT_FILE", "/blocked-in-isolated-tests/");
+    assert_fails(
+        &blocked.output().expect("it runs"),
+        78,
+        &["start a test server"],
+    );
+    assert_eq!(real.run_ok(&["show", "a"]), "a   free\n");
+    for address in [&url, &test.endpoint] {
+        let output = isolated(&real, &["ls", "--endpoints", address]).output();
+        assert!(output.expect("it runs").status.success(), "{address}");
+    }
 }
