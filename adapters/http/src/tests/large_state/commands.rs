@@ -25,8 +25,8 @@ use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::tag_edit::TagEdit;
 use tenure_core::protocol::tags::Tags;
 use tenure_core::query::{
-    ChannelOrder, EventId, EventQuery, Group, ItemQuery, LimitQuery, Listing, Order, Paging, Scope,
-    Selector,
+    ChannelOrder, EventId, EventQuery, Group, HeldBy, ItemQuery, LimitQuery, Listing, Order,
+    Paging, Scope, Selector,
 };
 use tenure_core::wire::client::ClientConnection;
 use tenure_core::wire::client::opcodes::{self, CommandRole};
@@ -459,6 +459,19 @@ impl Sender<'_> {
         self.request("release a permit", |n| {
             ClientRequest::release(proof(&held[n]))
         });
+        let held = self.request("take a permit of a required limit", |n| {
+            let pairs = key(&format!("{{_limits=1u32, tenant={}u32}}", count + n));
+            ClientRequest::Acquire(Acquire {
+                required_limits: Some("tenant".into()),
+                ..Acquire::of(
+                    LockSet::one(pairs, Mode::Shared),
+                    Lifetime::Lease { ttl_ms: LONG_MS },
+                )
+            })
+        });
+        self.request("release a permit", |n| {
+            ClientRequest::release(proof(&held[n]))
+        });
         let queued = self.request("wait behind a limit", |_| limited("tenant=1u8", LONG_MS));
         self.request("cancel behind a limit", |n| ClientRequest::Cancel {
             ticket: ticket(&queued[n]),
@@ -596,6 +609,8 @@ impl Sender<'_> {
                 paging: paging(order),
             })
         };
+        let mut of_owner = HeldBy::default();
+        of_owner.owner = Some("absent".into());
         for (name, query) in [
             ("locks", list(encode_path_prefix("path/"), None, "")),
             (
@@ -603,6 +618,10 @@ impl Sender<'_> {
                 list(Bytes::new(), selector("rare = any"), ""),
             ),
             ("sorted locks", list(Bytes::new(), None, "-n")),
+            (
+                "locks of an owner",
+                Query::list_held_by(Listing::default(), of_owner),
+            ),
             ("limits", limits(None, None, "")),
             ("sorted limits", limits(None, None, "-l")),
             (
