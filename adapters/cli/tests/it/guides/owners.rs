@@ -141,13 +141,14 @@ fn the_next_machine_reboots_when_the_last_one_is_healthy() {
         site.start(machine, &three_at_once).expect_exit(code);
     }
 
-    // A cancelled run keeps its position for a while, but takes nothing and holds back no other.
+    // A cancelled run leaves the queue.
     let waits = substitute(&reboot, "--wait 1h", "--wait 1h --permits 1/3");
     let cancelled = site.start("f", &waits);
     site.wait_for_waiters("reboot", 1);
     cancelled.cancel();
+    site.wait_for_waiters("reboot", 0);
     let next = site.start("g", &waits);
-    site.wait_for_waiters("reboot", 2);
+    site.wait_for_waiters("reboot", 1);
     site.start("c", &boot).expect_exit(0);
     next.expect_exit(0);
     assert_eq!(site.started(), ["a", "b", "c", "d", "e", "g"]);
