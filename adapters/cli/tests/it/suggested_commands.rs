@@ -192,7 +192,8 @@ fn a_missing_zone_user_or_login_is_created_as_advised() {
 #[test]
 fn removing_a_missing_zone_advises_no_change_of_another_one() {
     let server = SecureServer::start();
-    let refusal = fails(server.folder.path(), &format!("tenure zone rm shop {ROOT}"));
+    let remove = format!("TENURE_ZONE=default tenure zone rm shop {ROOT}");
+    let refusal = fails(server.folder.path(), &remove);
     assert!(
         refusal.contains("no zone shop") && !refusal.contains("locks=none"),
         "{refusal}"
