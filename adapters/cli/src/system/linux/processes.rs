@@ -5,7 +5,7 @@
 
 use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, waitid};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, fs, io};
 
 /// A process in the PID namespace of this one, or below it.
@@ -79,14 +79,10 @@ impl Process {
     }
 }
 
-/// The descendants of this process that are alive, each after its parent.
+/// The descendants of this process that are alive, each after its parent. A process that starts or ends
+/// meanwhile may hide another one from this list.
 pub(crate) fn descendants() -> Vec<Process> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let entries = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-    let mut children: BTreeMap<i32, Vec<ProcStat>> = BTreeMap::new();
-    for stat in entries.filter_map(ProcStat::read) {
-        children.entry(stat.parent).or_default().push(stat);
-    }
+    let mut children = Children::new();
     let depth = pid_namespace_depth();
     let mut found = match depth {
         0 => hidden_children(),
@@ -95,7 +91,7 @@ pub(crate) fn descendants() -> Vec<Process> {
     let mut parents = Vec::from_iter(ProcStat::read("self").map(|stat| stat.entry));
     parents.extend(found.iter().map(|process| process.entry));
     while let Some(parent) = parents.pop() {
-        for child in children.remove(&parent).unwrap_or_default() {
+        for child in children.take(parent) {
             parents.push(child.entry);
             if child.is_alive() {
                 found.extend(Process::new(child, depth));
@@ -105,17 +101,63 @@ pub(crate) fn descendants() -> Vec<Process> {
     found
 }
 
-/// The living children of this process that `/proc` hides. With `hidepid` it hides even a user's own
-/// processes if they forbid tracing, as `ssh-agent` does. A hidden process further down becomes a
-/// child when its ancestors have ended.
-fn hidden_children() -> Vec<Process> {
+/// Where the children of a process are looked up. A command must be killed in a fraction of its ttl, which
+/// on a crowded machine is too short to read the entries of all processes.
+enum Children {
+    /// In the kernel's lists. These parents were read, so that none is read twice.
+    Listed(BTreeSet<i32>),
+    /// Among all processes, by parent. A kernel without `CONFIG_PROC_CHILDREN` has no lists.
+    Scanned(BTreeMap<i32, Vec<ProcStat>>),
+}
+
+impl Children {
+    fn new() -> Self {
+        match fs::exists("/proc/thread-self/children") {
+            Ok(true) => Self::Listed(BTreeSet::new()),
+            Ok(false) | Err(_) => Self::scan(),
+        }
+    }
+
+    fn scan() -> Self {
+        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+        let entries = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
+        let mut by_parent: BTreeMap<i32, Vec<ProcStat>> = BTreeMap::new();
+        for stat in entries.filter_map(ProcStat::read) {
+            by_parent.entry(stat.parent).or_default().push(stat);
+        }
+        Self::Scanned(by_parent)
+    }
+
+    fn take(&mut self, parent: i32) -> Vec<ProcStat> {
+        match self {
+            Self::Scanned(by_parent) => by_parent.remove(&parent).unwrap_or_default(),
+            Self::Listed(read) => {
+                let entries = read.insert(parent).then(|| listed_children(parent));
+                let children = entries.into_iter().flatten().filter_map(ProcStat::read);
+                // The number of a child that has ended may belong to another process by now.
+                children.filter(|it| read.contains(&it.parent)).collect()
+            }
+        }
+    }
+}
+
+/// The entries of a process's children. The kernel has a list for each thread: see proc_tid_children(5).
+fn listed_children(parent: impl fmt::Display) -> Vec<i32> {
     let mut entries = Vec::new();
-    let threads = fs::read_dir("/proc/self/task").into_iter().flatten();
-    for thread in threads.flatten() {
+    let threads = fs::read_dir(format!("/proc/{parent}/task"));
+    for thread in threads.into_iter().flatten().flatten() {
         let list = fs::read_to_string(thread.path().join("children")).unwrap_or_default();
         let numbers = list.split_whitespace();
         entries.extend(numbers.filter_map(|number| number.parse::<i32>().ok()));
     }
+    entries
+}
+
+/// The living children of this process that `/proc` hides. With `hidepid` it hides even a user's own
+/// processes if they forbid tracing, as `ssh-agent` does. A hidden process further down becomes a
+/// child when its ancestors have ended.
+fn hidden_children() -> Vec<Process> {
+    let mut entries = listed_children("self");
     let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
     let is_alive = |pid: Pid| matches!(waitid(WaitId::Pid(pid), options), Ok(None));
     entries.retain(|&entry| {
@@ -209,8 +251,59 @@ impl ProcStat {
 
 #[cfg(test)]
 mod tests {
-    use super::{ProcStat, Process};
-    use rustix::process::{getpgrp, getpid};
+    use super::{Children, ProcStat, Process, descendants};
+    use rustix::process::{Pid, getpgrp, getpid};
+    use std::fs;
+    use std::io::{BufRead as _, BufReader};
+    use std::process::{Child, Command, Stdio};
+    use tenure_tests::skip::can_run;
+
+    /// Runs a script until it has printed a line. Its `cat <&3` ends when the shell is awaited.
+    fn start(script: &str) -> Child {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", &format!("exec 3<&0; {script}")]);
+        shell.stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut shell = shell.spawn().expect("there is a shell");
+        let mut lines = BufReader::new(shell.stdout.take().expect("it is piped")).lines();
+        assert!(lines.next().is_some());
+        shell
+    }
+
+    fn reads_of_this_thread() -> Option<u64> {
+        let counts = fs::read_to_string("/proc/thread-self/io").ok()?;
+        let reads = counts.lines().find_map(|it| it.strip_prefix("syscr: "));
+        reads?.parse().ok()
+    }
+
+    #[test]
+    fn the_lists_and_a_scan_find_the_same_children() {
+        let mut shell = start("cat <&3 & cat <&3 & echo; wait");
+        let entry = Process::find_child(Pid::from_child(&shell)).map(|it| it.entry);
+        let [listed, scanned] = [Children::new(), Children::scan()].map(|mut children| {
+            let children = children.take(entry.expect("it runs"));
+            Vec::from_iter(children.iter().map(|it| it.entry))
+        });
+        assert_eq!(listed.len(), 2);
+        assert!(scanned.len() == 2 && listed.iter().all(|it| scanned.contains(it)));
+        shell.wait().expect("it is a child");
+    }
+
+    #[test]
+    fn other_processes_do_not_slow_the_search_for_descendants() {
+        const OTHERS: u64 = 300;
+        let has_lists = || fs::exists("/proc/thread-self/children").is_ok_and(|it| it);
+        if !can_run("proc", || has_lists() && reads_of_this_thread().is_some()) {
+            return;
+        }
+        let script = format!("(for _ in $(seq {OTHERS}); do cat <&3 & done); echo; cat <&3");
+        let mut shell = start(&script);
+        let before = reads_of_this_thread().expect("they are counted");
+        let found = descendants();
+        let reads = reads_of_this_thread().expect("they are counted") - before;
+        assert!(found.iter().any(|it| it.pid.cast_unsigned() == shell.id()));
+        shell.wait().expect("it is a child");
+        assert!(reads < OTHERS, "{reads} reads");
+    }
 
     #[test]
     fn a_process_may_have_any_name() {
