@@ -1,9 +1,12 @@
 //! What becomes of a lock whose client is interrupted, killed or silent.
 
-use crate::commands::{Service, read, start_locked, wait_until};
+use crate::commands::{Service, is_alive, read, start_locked, wait_until};
 use crate::limits::words;
 use crate::process_tree::is_suspended;
 use crate::runner::signal;
+use std::io::Write as _;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use tenure_tests::process::find_descendant;
 
@@ -25,6 +28,23 @@ fn an_interrupted_acquire_returns_the_lock_that_it_was_just_granted() {
         assert_eq!(waiter.wait().expect("it is a child").signal(), Some(number));
         assert_eq!(service.run_line("show a"), "a   free\n");
     }
+}
+
+#[test]
+fn an_acquire_whose_output_blocks_returns_its_lock_at_a_signal() {
+    let service = Service::start();
+    let (_unread, mut output) = UnixStream::pair().expect("there is room");
+    output.set_nonblocking(true).expect("it is open");
+    while output.write(b"x").is_ok() {}
+    output.set_nonblocking(false).expect("it is open");
+    let mut command = service.command(&words("acquire a --ttl 1h"));
+    let command = command.stdout(OwnedFd::from(output));
+    let mut holder = command.spawn().expect("the binary runs");
+    wait_until("it holds", || service.run_line("show a") != "a   free\n");
+    signal("-TERM", holder.id());
+    wait_until("it ends", || !is_alive(&holder.id().to_string()));
+    assert_eq!(holder.wait().expect("it is a child").signal(), Some(15));
+    assert_eq!(service.run_line("show a"), "a   free\n");
 }
 
 #[test]

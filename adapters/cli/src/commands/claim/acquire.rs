@@ -17,9 +17,10 @@ use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::server_log;
 use rustix::process::Signal;
+use std::convert::Infallible;
 use std::io::{IsTerminal as _, stderr};
 use tenure_client::{Client, Error, Guard, LockRequest, Mode};
-use tenure_rt::{clock, select};
+use tenure_rt::{clock, run_blocking, select};
 
 pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     let acquire = &args.acquire;
@@ -68,22 +69,40 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
                 _ => exit,
             });
         }
-        Err(signal) => {
-            close_client(client).await; // withdraws the claim, also if it was just granted
-            std::process::exit(exit_by_signal(signal).into());
-        }
+        Err(signal) => match withdraw_and_exit(client, signal).await {},
     };
-    let proof = guard.proof();
-    let print = || print_grant(guard.grant(), &proof.text(), acquire.view.output);
-    let done = match &watched {
-        Some(process) => process.start_renewer(&proof).and_then(|()| print()),
-        None => print(),
+    let hand_over = async {
+        let proof = guard.proof();
+        if let Some(process) = &watched {
+            process.start_renewer(&proof)?;
+        }
+        let grant = guard.grant().clone();
+        let output = acquire.view.output;
+        // A full pipe or a stopped terminal blocks the output.
+        run_blocking(move || print_grant(&grant, &proof.text(), output)).await?
+    };
+    let done = select! { biased;
+        done = hand_over => Ok(done),
+        signal = signals.recv() => Err(signal),
+    };
+    let done = match done {
+        Ok(done) => done,
+        Err(signal) => {
+            drop(guard);
+            match withdraw_and_exit(client, signal).await {}
+        }
     };
     match done.is_err() && watched.is_some() {
         true => drop(guard.release().await), // the job has no token, or no renewer
         false => drop(guard.leave()),
     }
     done
+}
+
+/// Withdraws the claim, also if it was just granted, and ends this process by the signal.
+async fn withdraw_and_exit(client: Client, signal: i32) -> Infallible {
+    close_client(client).await;
+    std::process::exit(exit_by_signal(signal).into())
 }
 
 /// Resolves when the process of `--while` has ended. Never without that option.
