@@ -1,15 +1,16 @@
 //! Handshakes at a server that has no time for new clients.
 
 use super::{authority, connect_pair, listen};
-use crate::net::{Dialer, OnLoopback};
+use crate::net::{Dialer, Listener, OnLoopback};
 use crate::tls::handshake_limit::{HandshakeClass, Turn};
 use crate::tls::{Authorities, ConnectionPurpose, Connector, Port};
-use crate::{block_on, select};
+use crate::{block_on, select, yield_now};
+use rustls::{ClientConnection, StreamOwned};
 use std::future::ready;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write as _};
+use std::net::TcpStream;
 use std::pin::pin;
-use tokio::io::AsyncWriteExt as _;
-use tokio::net::TcpStream;
+use std::thread;
 
 /// The queues belong to the process, so other tests wait while these turns are taken.
 async fn take_all_turns_of_new_clients() -> [Turn; 2] {
@@ -30,17 +31,20 @@ async fn assert_returning_clients_connect(ours: &Authorities) {
     }
 }
 
-async fn assert_a_client_that_leaves_needs_no_turn(ours: &Authorities) {
+fn send_hello(ours: &Authorities, listener: &Listener) -> StreamOwned<ClientConnection, TcpStream> {
     let config = Connector::new(ours.signing_id(), None).config;
     let name = "tenure.internal".try_into().expect("it is a name");
-    let mut tls = rustls::ClientConnection::new(config, name).expect("it is valid");
-    let mut hello = Vec::new();
-    tls.write_tls(&mut hello).expect("there is room");
-    let listener = listen(ours, Port::Clients).await;
+    let mut tls = ClientConnection::new(config, name).expect("it is valid");
     let address = listener.local_addr().expect("it listens");
-    let mut socket = TcpStream::connect(address).await.expect("it listens");
-    socket.write_all(&hello).await.expect("it is connected");
-    drop(socket);
+    let mut socket = TcpStream::connect(address).expect("it listens");
+    socket.set_nodelay(true).expect("it is connected");
+    tls.write_tls(&mut socket).expect("it is connected");
+    StreamOwned::new(tls, socket)
+}
+
+async fn assert_a_client_that_leaves_needs_no_turn(ours: &Authorities) {
+    let listener = listen(ours, Port::Clients).await;
+    drop(send_hello(ours, &listener));
     let failure = listener.accept().await.0.handshake().await.err();
     assert_eq!(failure.map(|it| it.kind()), Some(ErrorKind::UnexpectedEof));
 }
@@ -52,6 +56,31 @@ async fn is_pending(future: impl Future) -> bool {
     }
 }
 
+async fn assert_a_new_client_waits_and_loses_no_bytes(ours: &Authorities, turns: [Turn; 2]) {
+    /// A client with early data sends this right after its hello (RFC 8446, appendix D.4).
+    const CHANGE_CIPHER_SPEC: [u8; 6] = [20, 3, 3, 0, 1, 1];
+    let listener = listen(ours, Port::Clients).await;
+    let mut client = send_hello(ours, &listener);
+    let mut handshake = pin!(listener.accept().await.0.handshake());
+    let holds_up_measurements = async {
+        while !is_pending(HandshakeClass::Measurements.turn()).await {
+            yield_now().await;
+        }
+    };
+    select! { biased;
+        _ = &mut handshake => panic!("it has ended without a turn"),
+        () = holds_up_measurements => {}
+    }
+    let sent = client.sock.write_all(&CHANGE_CIPHER_SPEC);
+    sent.expect("it is connected");
+    yield_now().await; // the runtime learns that the socket is readable
+    assert!(is_pending(&mut handshake).await);
+    drop(turns);
+    let client = thread::spawn(move || client.flush().map(|()| client));
+    handshake.await.expect("no byte is lost");
+    client.join().expect("it ends").expect("it is connected");
+}
+
 #[test]
 fn a_crowd_delays_no_returning_client_and_nothing_is_computed_in_vain() {
     let ran = block_on(async {
@@ -59,11 +88,7 @@ fn a_crowd_delays_no_returning_client_and_nothing_is_computed_in_vain() {
         let turns = take_all_turns_of_new_clients().await;
         assert_returning_clients_connect(&ours).await;
         assert_a_client_that_leaves_needs_no_turn(&ours).await;
-        let mut new_client = pin!(HandshakeClass::NewClients.turn());
-        assert!(is_pending(&mut new_client).await);
-        assert!(is_pending(HandshakeClass::Measurements.turn()).await);
-        drop(turns);
-        new_client.await;
+        assert_a_new_client_waits_and_loses_no_bytes(&ours, turns).await;
     });
     ran.expect("there is a runtime");
 }
