@@ -26,8 +26,8 @@ use tenure_client::settings::{ClientSettings, NO_API_KEY, Sources};
 use tenure_core::base::value_parsers::{Address, trim_pasted_value};
 use tenure_core::config::check_zone_name;
 use tenure_rt::net::Dialer;
-use tenure_rt::spawn;
 use tenure_rt::tls::{authority_in_api_key, is_other_cluster_error};
+use tenure_rt::{clock, spawn};
 use tenure_server::bodies::{ClusterBody, MeBody, NodeBody};
 use tenure_server::client::{HttpRequest, fetch_text, send_to_host};
 
@@ -141,7 +141,10 @@ async fn check_and_save(
     let dialer = settings.dialer().ok_or_else(|| Exit::usage(NO_API_KEY))?;
     let given = Vec::from_iter(addresses.iter().map(|it| Options::normalize_endpoint(it)));
     let (at, native) = split_http_and_native(&dialer, &settings, &given).await?;
+    let began = clock::now();
     let me: MeBody = read_body(&fetch_json(&dialer, &at, api_key, "/v1/me").await?)?;
+    // Other ports are probably as slow as this one. A fixed long timeout would delay each login behind a firewall.
+    let timeout = (2 * clock::now().since(began)).clamp(probe::TIMEOUT, SLOW_CONNECT_TIMEOUT);
     let cluster = fetch_json(&dialer, &at, api_key, "/v1/cluster").await?;
     let authority = fetch_authority(&dialer, &at, api_key).await?;
     let has_tls = authority.is_some();
@@ -152,7 +155,7 @@ async fn check_and_save(
     let mut saved = if proxy_url.is_some() {
         SavedLogin::for_proxies(api_key, addresses)
     } else {
-        let native = endpoints_to_save(&dialer, &at, native, &servers).await;
+        let native = endpoints_to_save(&dialer, &at, native, &servers, timeout).await;
         let http = http_addresses_to_save(&at, &servers, !native.own.is_empty());
         SavedLogin::new(api_key, native, &http, has_tls)
     };
@@ -324,12 +327,11 @@ async fn endpoints_to_save(
     at: &str,
     mut given: Vec<String>,
     servers: &[NodeBody<'_>],
+    timeout: Duration,
 ) -> LoginAddresses {
     let mut own = own_addresses(servers, |it| it.client.to_string());
     if let Some(server) = servers.iter().find(|server| server.http == at) {
-        let dialed = dialer
-            .dial_beside_http(at, &server.client, probe::TIMEOUT)
-            .await;
+        let dialed = dialer.dial_beside_http(at, &server.client, timeout).await;
         let needs_tunnel = dialed.is_ok_and(|it| it.is_tunnel());
         return match needs_tunnel {
             true => LoginAddresses {
@@ -345,7 +347,7 @@ async fn endpoints_to_save(
     let check = |at: &String| {
         let dialer = dialer.clone();
         let at = at.clone();
-        spawn(async move { is_native_port(&dialer, &at, probe::TIMEOUT).await })
+        spawn(async move { is_native_port(&dialer, &at, timeout).await })
     };
     let checks: Vec<_> = own.iter().map(check).collect();
     let beside = parse_http_address(at)
@@ -353,7 +355,7 @@ async fn endpoints_to_save(
         .as_ref()
         .and_then(Options::native_beside);
     if let Some(beside) = beside.map(String::from).filter(|_| given.is_empty())
-        && is_native_port(dialer, &beside, probe::TIMEOUT).await
+        && is_native_port(dialer, &beside, timeout).await
     {
         given.push(beside);
     }
@@ -363,7 +365,7 @@ async fn endpoints_to_save(
             return LoginAddresses { given, own };
         }
     }
-    if given.is_empty() && dialer.dial_tunnel(at, probe::TIMEOUT).await.is_ok() {
+    if given.is_empty() && dialer.dial_tunnel(at, timeout).await.is_ok() {
         given.push(at.to_owned());
     }
     if given.is_empty() {

@@ -439,7 +439,7 @@ async fn send_with_failover(
 }
 
 /// Leaves half of the time for the request, even if all addresses but the last are silent.
-fn connect_timeout(until: HostTime, addresses: &[String]) -> Duration {
+pub(super) fn connect_timeout(until: HostTime, addresses: &[String]) -> Duration {
     let shares = u32::try_from(2 * addresses.len().max(1)).unwrap_or(u32::MAX);
     (until.since(clock::now()) / shares).clamp(CONNECT_TIMEOUT, SLOW_CONNECT_TIMEOUT)
 }

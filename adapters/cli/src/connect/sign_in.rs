@@ -4,7 +4,7 @@
 //! `TENURE_CA` or the system trusts, or to a loopback address that the user has named.
 
 use crate::args::DEFAULT_PATIENCE;
-use crate::connect::http::{HttpRequest, RETRY_PAUSE, problem_to_exit};
+use crate::connect::http::{HttpRequest, RETRY_PAUSE, connect_timeout, problem_to_exit};
 use crate::connect::native_client::REFUSED_TIMEOUT;
 use crate::connect::saved_login;
 use crate::output::exit::{Code, Exit};
@@ -30,7 +30,9 @@ pub(crate) mod id_token;
 pub(super) mod renewal;
 
 const LOGIN_PATH: &str = "/v1/login";
-const HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a server may take to report its health, once it is connected.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(3);
 /// A server may make three requests to the provider, of 5 s each.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -127,6 +129,11 @@ impl LoginServers {
     /// Tries one server after the other, until one decides or the patience ends.
     async fn send(&self, request: &HttpRequest<'_>) -> Result<Value, Exit> {
         let began = clock::now();
+        let until = began.plus(self.patience.unwrap_or(DEFAULT_PATIENCE));
+        let request = &HttpRequest {
+            connect_timeout: connect_timeout(until, &self.addresses()),
+            ..*request
+        };
         loop {
             let mut errors = Vec::new();
             for url in self.addresses() {
@@ -156,7 +163,7 @@ impl LoginServers {
                 };
                 return Err(Exit::new(code, join_with(reasons, "; ")).mark_has_reason());
             }
-            clock::sleep((waited / 4).clamp(RETRY_PAUSE, HEALTH_TIMEOUT)).await;
+            clock::sleep((waited / 4).clamp(RETRY_PAUSE, RETRY_PAUSE_MAX)).await;
         }
     }
 
@@ -168,7 +175,8 @@ impl LoginServers {
     ) -> io::Result<Result<Value, Exit>> {
         let address = Options::parse_endpoint(url).map_err(io::Error::other)?;
         let dialer = self.dialer_for(&address)?;
-        let address = find_http_port(&dialer, url, address).await?.to_string();
+        let address = find_http_port(&dialer, url, address, request.connect_timeout).await?;
+        let address = address.to_string();
         let path = &format!("{}{}", Options::url_path(url), request.path);
         let request = HttpRequest { path, ..*request };
         let answer = clock::timeout(ANSWER_TIMEOUT, send_to_host(&dialer, &address, &request));
@@ -221,12 +229,21 @@ fn is_configuration_error(error: &io::Error) -> bool {
 }
 
 /// An address that is no URL may have the native port.
-async fn find_http_port(dialer: &Dialer, url: &str, address: Address) -> io::Result<Address> {
+async fn find_http_port(
+    dialer: &Dialer,
+    url: &str,
+    address: Address,
+    connect_timeout: Duration,
+) -> io::Result<Address> {
     let path = format!("{}/healthz", Options::url_path(url));
+    let request = HttpRequest {
+        connect_timeout,
+        ..HttpRequest::get(&path)
+    };
     let check = async |at: Address| {
         let answer = clock::timeout(
-            HEALTH_TIMEOUT,
-            send_to_host(dialer, &at.to_string(), &HttpRequest::get(&path)),
+            connect_timeout + HEALTH_TIMEOUT,
+            send_to_host(dialer, &at.to_string(), &request),
         )
         .await;
         answer.ok_or(io::ErrorKind::TimedOut)?.map(|_| at)

@@ -52,6 +52,13 @@ fn a_login_and_a_command_wait_for_handshakes_that_take_over_a_second() {
     let addresses = format!("{},{}", native.name(), slow.name());
     succeeds(here, &format!("echo {key} | tenure login {addresses}"));
     assert!(succeeds(here, "tenure user ls").contains("ann"));
+
+    // The login finds the server's own native port, although that is slow too.
+    let own = Balancer::start_with_delay(&[address(1)], Duration::from_millis(1100));
+    succeeds(here, &format!("tenure member set 1 client={}", own.name()));
+    succeeds(here, &format!("echo {key} | tenure login {addresses}"));
+    let saved = succeeds(here, "cat $(find . -name client.toml)");
+    assert!(saved.contains(&own.name()), "{saved}");
 }
 
 #[test]

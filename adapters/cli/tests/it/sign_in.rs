@@ -6,6 +6,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::PathBuf;
 use std::process::{Command, Output};
+use std::time::Duration;
+use tenure_tests::balancer::Balancer;
 use tenure_tests::http::Http;
 use tenure_tests::members::{PATIENCE, wait_until};
 use tenure_tests::process::Process;
@@ -105,6 +107,14 @@ impl Site {
         command
     }
 
+    /// Writes the file `ca.crt`.
+    fn save_authority(&self) {
+        let address = ([127, 0, 0, 1], self.port).into();
+        let mut http = Http::connect(address, PATIENCE).expect("it listens");
+        let answer = http.request("GET", "/ca.crt", &[], PATIENCE);
+        self.write("ca.crt", &answer.expect("it answers").body);
+    }
+
     fn rule_id(&self) -> String {
         let table = self.operate("user ls");
         let row = table.lines().find(|it| it.contains(issuer::URL));
@@ -163,14 +173,7 @@ fn a_token_goes_only_to_a_trusted_certificate() {
     let site = Site::new("1h");
     let other = rcgen::generate_simple_self_signed(["other".to_owned()]).expect("it is valid");
     site.write("other.crt", &other.cert.pem());
-    let mut http = Http::connect(([127, 0, 0, 1], site.port).into(), PATIENCE).expect("it listens");
-    site.write(
-        "ca.crt",
-        &http
-            .request("GET", "/ca.crt", &[], PATIENCE)
-            .expect("it answers")
-            .body,
-    );
+    site.save_authority();
     let mut login = site.job(&format!(
         "login https://127.0.0.1:{} --key-file key",
         site.port
@@ -200,6 +203,18 @@ fn a_token_goes_only_to_a_trusted_certificate() {
         0o600
     );
     assert!(!site.path("tenure").exists());
+    succeed(&mut site.with_key("@key", "acquire a"));
+}
+
+#[test]
+fn a_sign_in_waits_for_handshakes_that_take_over_a_second() {
+    let site = Site::new("1h");
+    site.save_authority();
+    let server = ([127, 0, 0, 1], site.port).into();
+    let slow = Balancer::start_with_delay(&[server], Duration::from_millis(1100));
+    let address = slow.name().replace("localhost", "127.0.0.1");
+    let mut login = site.job(&format!("login https://{address} --key-file key"));
+    succeed(login.env("TENURE_CA", "ca.crt"));
     succeed(&mut site.with_key("@key", "acquire a"));
 }
 
