@@ -9,6 +9,7 @@ use std::io::Write as _;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::process::{Command, Stdio};
 use std::time::Duration;
+use tenure_tests::binary::can_run_program;
 use tenure_tests::process::find_descendant;
 
 pub(crate) fn is_suspended(pid: u32) -> bool {
@@ -120,6 +121,36 @@ fn every_ending_kills_all_descendants_and_no_others_and_frees_nested_locks() {
         service.run_line("lock inner --wait 30s -- true");
         writeln!(other_child, "there").expect("it reads");
         wrapper.line_with("still there");
+    }
+}
+
+/// Each generation lives for less time than it takes to list the processes.
+#[test]
+fn every_ending_kills_a_process_that_keeps_forking_and_exiting() {
+    const SCRIPT: &str = r#"
+        $| = 1;
+        $SIG{TERM} = "IGNORE";
+        fork and sleep 600;
+        for (1 .. 20_000) {
+            fork and kill KILL, $$;
+            print "began\n" if $_ == 10;
+        }
+        print "survived\n";"#;
+    if !can_run_program("perl") {
+        return;
+    }
+    let service = Service::start();
+    for ending in [Ending::ALL; 4].concat() {
+        let mut command = service.command(&words("lock job -q --ttl 10m --stop-timeout 1ms --"));
+        let mut wrapper =
+            RunningProcess::run(command.args(["perl", "-e", SCRIPT]).process_group(0));
+        wrapper.line_with("began");
+        ending.apply(&service, &mut wrapper);
+        assert_eq!(wrapper.remaining_lines(), [""; 0], "{ending:?}");
+        if matches!(ending, Ending::Kill("tenure-keeper")) {
+            force_unlock(&service, "job");
+        }
+        service.run_line("lock job --wait 30s -- true");
     }
 }
 

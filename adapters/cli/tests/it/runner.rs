@@ -90,6 +90,11 @@ impl RunningProcess {
         }
     }
 
+    /// The unread lines, once all processes have closed the output.
+    pub(crate) fn remaining_lines(&self) -> Vec<String> {
+        self.lines.iter().collect()
+    }
+
     /// Asks the process to stop. Returns whether it succeeded.
     pub(crate) fn stop(mut self) -> bool {
         signal("-TERM", self.child.id());

@@ -1,5 +1,6 @@
 //! Ends the descendants of this process.
 
+use super::spawn_and_reap::has_unreaped_child;
 use crate::system::{Process, descendants};
 use rustix::process::{Pid, Signal, geteuid};
 use std::time::{Duration, Instant};
@@ -23,6 +24,7 @@ pub(super) fn descendant_of_other_user() -> Option<Process> {
 }
 
 /// Kills all descendants but `spared`, and waits until they are dead. Returns those that are not.
+/// The caller must reap its children meanwhile.
 ///
 /// The keepers of nested locks go last. They start no command, and each releases its lock and exits
 /// when its supervisor is dead.
@@ -43,7 +45,9 @@ pub(super) async fn kill_descendants(spared: Option<Pid>) -> Vec<Process> {
             is_done &= !process.signal(signal);
         }
         // A process may have ended while the list was read, after starting a child that is not in
-        // the list. So two lists in a row must have nothing to kill.
+        // the list. It then waits to be reaped, unless that is up to the spared process or to the
+        // system. So two lists in a row must also have nothing to kill.
+        is_done &= !has_unreaped_child();
         if is_done && was_done || began.elapsed() >= timeout {
             return alive;
         }

@@ -2,7 +2,10 @@
 
 use crate::system;
 use rustix::io::Errno;
-use rustix::process::{Pid, Signal, WaitOptions, WaitStatus, wait};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, WaitOptions, WaitStatus, wait, waitid};
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::future::pending;
 use std::io;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
@@ -20,6 +23,12 @@ pub(super) fn reexec_command(name: &str) -> Command {
     command
 }
 
+/// Whether a child has ended, and is not reaped yet.
+pub(super) fn has_unreaped_child() -> bool {
+    let options = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
+    matches!(waitid(WaitId::All, options), Ok(Some(_)))
+}
+
 /// What happened to a child.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ChildEvent {
@@ -33,6 +42,8 @@ pub(super) enum ChildEvent {
 pub(super) struct ChildReaper {
     sigchld: Signals,
     must_poll: bool,
+    /// The events of [`Self::keep_reaping`].
+    saved: VecDeque<(Pid, ChildEvent)>,
 }
 
 impl ChildReaper {
@@ -41,12 +52,28 @@ impl ChildReaper {
         Ok(Self {
             sigchld: Signals::listen([Signal::CHILD.as_raw()])?,
             must_poll: !system::is_sigchld_sufficient(),
+            saved: VecDeque::new(),
         })
+    }
+
+    /// Reaps until the future is dropped, and saves the events for [`Self::next_event`].
+    pub(super) async fn keep_reaping(&mut self) -> Infallible {
+        while let Some(event) = self.wait_for_event().await {
+            self.saved.push_back(event);
+        }
+        pending().await
     }
 
     /// Waits until something happens to a child. Returns `None` if there are no children, and no
     /// tracked descendants.
     pub(super) async fn next_event(&mut self) -> Option<(Pid, ChildEvent)> {
+        match self.saved.pop_front() {
+            None => self.wait_for_event().await,
+            saved => saved,
+        }
+    }
+
+    async fn wait_for_event(&mut self) -> Option<(Pid, ChildEvent)> {
         loop {
             match wait(WaitOptions::NOHANG | WaitOptions::UNTRACED | WaitOptions::CONTINUED) {
                 Ok(Some((pid, status))) => {

@@ -426,6 +426,14 @@ impl Supervisor {
         processes
     }
 
+    /// Returns the processes that are still alive.
+    async fn kill_command(&mut self) -> Vec<Process> {
+        select! { biased;
+            never = self.children.keep_reaping() => match never {},
+            survivors = kill_descendants(None) => survivors,
+        }
+    }
+
     fn report_survivors(&mut self, survivors: &[Process]) {
         if !survivors.is_empty() {
             let names = join_with(survivors, ", ");
@@ -448,7 +456,7 @@ impl Supervisor {
                 },
                 () = sleep_until(self.kill_at) => {
                     self.kill_at = HostTime::MAX;
-                    return SupervisorEvent::Killed(kill_descendants(None).await);
+                    return SupervisorEvent::Killed(self.kill_command().await);
                 }
                 step = self.expiry.next_step() => self.on_expiry_step(step),
                 signal = self.signals.recv() => {
