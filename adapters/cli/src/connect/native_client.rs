@@ -16,7 +16,7 @@ pub(crate) const NOTICE_DELAY: Duration = Duration::from_secs(1);
 pub(super) const REFUSED_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How long this process waits at its end for servers that do not answer.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+pub(crate) const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The variable with the W3C trace context of a process, as in the HTTP header of this name.
 pub(crate) const TRACEPARENT: &str = "TRACEPARENT";

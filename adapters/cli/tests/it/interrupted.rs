@@ -31,20 +31,25 @@ fn an_interrupted_acquire_returns_the_lock_that_it_was_just_granted() {
 }
 
 #[test]
-fn an_acquire_whose_output_blocks_returns_its_lock_at_a_signal() {
+fn a_signal_ends_an_acquire_whose_output_blocks() {
     let service = Service::start();
-    let (_unread, mut output) = UnixStream::pair().expect("there is room");
-    output.set_nonblocking(true).expect("it is open");
-    while output.write(b"x").is_ok() {}
-    output.set_nonblocking(false).expect("it is open");
-    let mut command = service.command(&words("acquire a --ttl 1h"));
-    let command = command.stdout(OwnedFd::from(output));
-    let mut holder = command.spawn().expect("the binary runs");
-    wait_until("it holds", || service.run_line("show a") != "a   free\n");
-    signal("-TERM", holder.id());
-    wait_until("it ends", || !is_alive(&holder.id().to_string()));
-    assert_eq!(holder.wait().expect("it is a child").signal(), Some(15));
-    assert_eq!(service.run_line("show a"), "a   free\n");
+    let (_unread, mut full) = UnixStream::pair().expect("there is room");
+    full.set_nonblocking(true).expect("it is open");
+    while full.write(b"x").is_ok() {}
+    full.set_nonblocking(false).expect("it is open");
+    let output = || OwnedFd::from(full.try_clone().expect("there is room"));
+    let is_free = || service.run_line("show a") == "a   free\n";
+    // The first blocks on its token, and the second on a warning before that.
+    for ttl in ["1h", "none"] {
+        assert!(is_free());
+        let mut command = service.command(&words(&format!("acquire a --ttl {ttl}")));
+        let holder = command.stdout(output()).stderr(output()).spawn();
+        let mut holder = holder.expect("the binary runs");
+        wait_until("it holds", || !is_free());
+        signal("-TERM", holder.id());
+        wait_until("it ends", || !is_alive(&holder.id().to_string()));
+        assert_eq!(holder.wait().expect("it is a child").signal(), Some(15));
+    }
 }
 
 #[test]

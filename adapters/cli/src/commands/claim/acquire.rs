@@ -9,7 +9,7 @@ use crate::commands::claim::{booking, enclosing_locks};
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
 use crate::commands::lock::{exit_by_signal, listen_unless_ignored};
-use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
+use crate::connect::native_client::{CLOSE_TIMEOUT, NOTICE_DELAY, client_options, close_client};
 use crate::output::client_errors::not_acquired_error;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
@@ -18,9 +18,11 @@ use crate::output::lock_fields::format_lock_name;
 use crate::output::server_log;
 use rustix::process::Signal;
 use std::convert::Infallible;
-use std::io::{IsTerminal as _, stderr};
+use std::io::{self, IsTerminal as _, stderr};
+use std::thread;
 use tenure_client::{Client, Error, Guard, LockRequest, Mode};
-use tenure_rt::{clock, run_blocking, select};
+use tenure_rt::signal::Signals;
+use tenure_rt::{block_on, clock, run_blocking, select};
 
 pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     let acquire = &args.acquire;
@@ -41,7 +43,9 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
         &acquire.view.service,
         acquire.claim.key.as_ref(),
     ))?;
-    let mut signals = listen_unless_ignored(|it| [Signal::INT, Signal::TERM].contains(it))?;
+    let listen = || listen_unless_ignored(|it| [Signal::INT, Signal::TERM].contains(it));
+    let mut signals = listen()?;
+    exit_soon_after(listen()?)?;
     let request = build_acquire_request(&client, acquire);
     let claim = request.clone().no_renewal().acquire();
     let newest = args.order.newest.as_ref();
@@ -97,6 +101,16 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
         false => drop(guard.leave()),
     }
     done
+}
+
+/// Ends this process after one of the signals, even if its main thread is blocked in printing a message.
+fn exit_soon_after(mut signals: Signals) -> io::Result<()> {
+    let watch = async move {
+        let signal = signals.recv().await;
+        clock::sleep(2 * CLOSE_TIMEOUT).await;
+        std::process::exit(exit_by_signal(signal).into())
+    };
+    thread::Builder::new().spawn(|| block_on(watch)).map(drop)
 }
 
 /// Withdraws the claim, also if it was just granted, and ends this process by the signal.
