@@ -15,6 +15,7 @@ use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
+use crate::output::print::OutputFormat;
 use crate::output::server_log;
 use rustix::process::Signal;
 use std::convert::Infallible;
@@ -75,18 +76,8 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
         }
         Err(signal) => match withdraw_and_exit(client, signal).await {},
     };
-    let hand_over = async {
-        let proof = guard.proof();
-        if let Some(process) = &watched {
-            process.start_renewer(&proof)?;
-        }
-        let grant = guard.grant().clone();
-        let output = acquire.view.output;
-        // A full pipe or a stopped terminal blocks the output.
-        run_blocking(move || print_grant(&grant, &proof.text(), output)).await?
-    };
     let done = select! { biased;
-        done = hand_over => Ok(done),
+        done = hand_over(&guard, watched.as_ref(), acquire.view.output) => Ok(done),
         signal = signals.recv() => Err(signal),
     };
     let done = match done {
@@ -101,6 +92,21 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
         false => drop(guard.leave()),
     }
     done
+}
+
+/// Starts the renewer of `--while`, and prints the grant.
+async fn hand_over(
+    guard: &Guard,
+    watched: Option<&WatchedProcess>,
+    output: OutputFormat,
+) -> Result<(), Exit> {
+    let proof = guard.proof();
+    if let Some(process) = watched {
+        process.start_renewer(&proof)?;
+    }
+    let grant = guard.grant().clone();
+    // A full pipe or a stopped terminal blocks the output.
+    run_blocking(move || print_grant(&grant, &proof.text(), output)).await?
 }
 
 /// Ends this process after one of the signals, even if its main thread is blocked in printing a message.
