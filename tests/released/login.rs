@@ -48,11 +48,8 @@ fn a_released_login_is_converted_or_else_used_as_it_is() {
         let new = tenure();
 
         if release.level() < SHARING_LEVEL {
-            // A folder in the place of the unfinished file prevents the conversion, even for root.
-            succeeds(
-                new,
-                "/bin/mkdir .config/tenure/client.$$.new; exec $0 whoami",
-            );
+            // A limit on the size of files prevents the conversion, even for root.
+            succeeds(new, "trap '' XFSZ; ulimit -f 0; exec $0 whoami");
             assert!(!converted.exists());
         }
 
