@@ -126,6 +126,7 @@ fn every_ending_kills_all_descendants_and_no_others_and_frees_nested_locks() {
 
 /// Each generation lives for less time than it takes to list the processes.
 #[test]
+#[ignore = "needs perl"]
 fn every_ending_kills_a_process_that_keeps_forking_and_exiting() {
     const SCRIPT: &str = r#"
         $| = 1;

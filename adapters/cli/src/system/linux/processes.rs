@@ -289,6 +289,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs a /proc that lists children and counts reads"]
     fn other_processes_do_not_slow_the_search_for_descendants() {
         const OTHERS: u64 = 300;
         let has_lists = || fs::exists("/proc/thread-self/children").is_ok_and(|it| it);
