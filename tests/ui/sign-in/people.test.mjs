@@ -71,7 +71,8 @@ test("an expired sign-in leads back to the login, and the booking outlasts it", 
   await button(page, "Log out").click();
   await site.configure(GUESTS.replace("--name", "--ttl 3s --name"));
   await signIn(page, "tim");
-  await showsAlert(page, /this sign-in expired/);
+  // The sections of the start page may show the same alert before the login replaces them.
+  await showsAlert(page.locator("main.login"), /this sign-in expired/);
   await site.configure(GUESTS);
   assert.doesNotMatch(await storedText(page), /tnr_/);
   await signIn(page, "tim");
