@@ -130,8 +130,8 @@ pub struct Process {
     pub peers: AdmittedPeers,
     /// The last snapshot chunk that it received.
     pub fetched: Option<FetchedChunk>,
-    /// The last snapshot that it finished or gave up. Chunks of it may still be in transit.
-    pub last_fetch: Option<SnapshotId>,
+    /// The snapshot that it last asked for, until that fetch ends. Chunks of others may still be in transit.
+    pub requested_snapshot: Option<SnapshotId>,
     /// The number of consecutive snapshots that their sources replaced during the transfer.
     pub fetch_restarts: u32,
     /// The inputs that wait for the next round.
@@ -412,7 +412,7 @@ impl Server {
             snapshots,
             peers: guests,
             fetched: None,
-            last_fetch: None,
+            requested_snapshot: None,
             fetch_restarts: 0,
             inbox: VecDeque::new(),
             reported_full: false,

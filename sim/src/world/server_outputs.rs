@@ -253,6 +253,7 @@ impl World {
             OperatorEvent::WrongProof { .. }
             | OperatorEvent::Audited(_)
             | OperatorEvent::Decided { .. }
+            | OperatorEvent::Fetching { .. }
             | OperatorEvent::Ended(_) => {}
             OperatorEvent::ClockOff { node, ahead_ms } => {
                 self.marks.hit(Mark::ClockOff);
@@ -278,11 +279,10 @@ impl World {
                 );
             }
             OperatorEvent::Following { leader } => self.on_leader_status(index, leader.is_some()),
-            OperatorEvent::Fetching { id, .. } => self.on_fetch_started(index, *id),
-            OperatorEvent::Installed { id, .. } => self.on_fetch_ended(index, *id, true),
-            OperatorEvent::SnapshotFailed { id, .. } => self.on_fetch_ended(index, *id, false),
+            OperatorEvent::Installed { .. } => self.on_fetch_ended(index, true),
+            OperatorEvent::SnapshotFailed { .. } => self.on_fetch_ended(index, false),
             OperatorEvent::BadSnapshot { id, .. } => {
-                self.on_fetch_ended(index, *id, false);
+                self.on_fetch_ended(index, false);
                 self.marks.hit(Mark::BadSnapshot);
                 let is_forged = self.plan.net.corrupt_ppm > 0;
                 self.checkers
@@ -417,7 +417,11 @@ impl World {
     }
 
     fn send(&mut self, from: usize, to: usize, message: Message) {
-        let (from_boot, to_start) = (self.servers[from].boot_number(), self.servers[to].start);
+        if let Message::SnapshotGet { id, .. } = message {
+            self.on_chunk_requested(from, id);
+        }
+        let from_boot = self.servers[from].boot_number();
+        let to_start = self.servers[to].start;
         if self.servers[to].process_ref().is_none() || !self.ensure_handshake(from, to) {
             return;
         }

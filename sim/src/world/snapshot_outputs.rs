@@ -36,7 +36,7 @@ impl World {
                 let is_fetched = fetched.is_some_and(|fetched| fetched.id == id);
                 let begun = server.begin_snapshot_sync(now, (id, chunks), keep, marks);
                 if is_fetched {
-                    self.on_fetch_ended(index, id, true);
+                    self.on_fetch_ended(index, true);
                 }
                 begun
             }
@@ -91,7 +91,7 @@ impl World {
         };
         if let Message::SnapshotChunk { id, .. } = message
             && !process.snapshots.is_busy()
-            && process.last_fetch.is_none_or(|done| done.slot < id.slot)
+            && process.requested_snapshot == Some(*id)
         {
             let resumed = |last: FetchedChunk| last.id == *id && last.source.0 != source.0;
             let resumed = process.fetched.is_some_and(resumed);
@@ -137,18 +137,17 @@ impl World {
         );
     }
 
-    /// A server begins to fetch a snapshot, perhaps again.
-    pub(super) fn on_fetch_started(&mut self, index: usize, id: SnapshotId) {
+    pub(super) fn on_chunk_requested(&mut self, index: usize, id: SnapshotId) {
         if let Some(process) = self.servers[index].process() {
-            process.last_fetch = process.last_fetch.filter(|done| done.slot < id.slot);
+            process.requested_snapshot = Some(id);
         }
     }
 
     /// A fetch ended, successfully or not. A later offer does not interrupt it.
-    pub(super) fn on_fetch_ended(&mut self, index: usize, id: SnapshotId, is_whole: bool) {
+    pub(super) fn on_fetch_ended(&mut self, index: usize, is_whole: bool) {
         if let Some(process) = self.servers[index].process() {
             process.fetched = None;
-            process.last_fetch = Some(id);
+            process.requested_snapshot = None;
             if is_whole {
                 process.fetch_restarts = 0;
             }
