@@ -1,4 +1,5 @@
-//! The handlers of signals that `main` installs before it runs a command.
+//! The handlers of signals that run in threads of their own.
 
+pub(crate) mod exit_timeout;
 pub(crate) mod nonfatal_server_signals;
 pub(crate) mod pid1;

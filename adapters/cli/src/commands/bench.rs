@@ -25,6 +25,7 @@ mod warm_up;
 use crate::args::{EndpointList, parse_endpoint_list};
 use crate::connect::{credentials, ingress};
 use crate::output::exit::{Code, Exit};
+use crate::output::server_log;
 use clap::builder::RangedU64ValueParser;
 use clap::{ArgGroup, Args};
 use local_cluster::LocalCluster;
@@ -48,8 +49,9 @@ use tenure_core::wire::client::SESSIONS_MAX;
 use tenure_rt::net::Dialer;
 use tenure_rt::signal::Signals;
 use tenure_rt::sync::mpsc;
-use tenure_rt::{JoinHandle, block_on, clock, select, spawn};
+use tenure_rt::{JoinHandle, block_on, clock, run_blocking, select, spawn};
 use tenure_server::console::progress::show_elapsed;
+use tenure_server::console::stderr_writer;
 
 /// How the clients of a run reach the servers.
 struct Target {
@@ -237,21 +239,31 @@ trait BenchResult {
 }
 
 pub(crate) fn run(bench: &BenchArgs) -> Result<(), Exit> {
-    let outcome = block_on(async {
+    // Other threads write the output, so that this one handles a signal even if the terminal is stopped.
+    server_log::start_notice_thread(false)?;
+    block_on(async {
         let mut stop = Signals::listen([Signal::TERM, Signal::INT].map(Signal::as_raw))?;
         // Dropping the measurement ends its servers, and removes their files.
-        select! { biased;
-            signal = stop.recv() => Ok(Err(signal)),
-            outcome = run_chosen_bench(bench) => outcome.map(Ok),
-        }
-    })??;
-    let outcome = outcome.unwrap_or_else(|signal| std::process::exit(128 + signal));
+        let signal = select! { biased;
+            signal = stop.recv() => signal,
+            done = measure_and_print(bench) => return done,
+        };
+        stderr_writer::flush();
+        std::process::exit(128 + signal)
+    })?
+}
+
+async fn measure_and_print(bench: &BenchArgs) -> Result<(), Exit> {
+    let outcome = run_chosen_bench(bench).await?;
     let text = match bench.json {
         true => outcome.to_json(),
         false => outcome.to_table(),
     };
-    crate::commands::serve::print_unbuffered(&text);
-    Ok(())
+    let print = move || {
+        stderr_writer::stop_queueing();
+        crate::commands::serve::print_unbuffered(&text);
+    };
+    Ok(run_blocking(print).await?)
 }
 
 async fn run_chosen_bench(bench: &BenchArgs) -> Result<Box<dyn BenchResult>, Exit> {

@@ -3,7 +3,8 @@
 use crate::commands::{Service, is_alive, read, start_locked, wait_until};
 use crate::limits::words;
 use crate::process_tree::is_suspended;
-use crate::runner::signal;
+use crate::runner::{signal, tenure};
+use crate::terminal::Terminal;
 use std::io::Write as _;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream;
@@ -31,7 +32,7 @@ fn an_interrupted_acquire_returns_the_lock_that_it_was_just_granted() {
 }
 
 #[test]
-fn a_signal_ends_an_acquire_whose_output_blocks() {
+fn an_acquire_whose_output_blocks_returns_its_lock_at_a_signal() {
     let service = Service::start();
     let (_unread, mut full) = UnixStream::pair().expect("there is room");
     full.set_nonblocking(true).expect("it is open");
@@ -41,7 +42,6 @@ fn a_signal_ends_an_acquire_whose_output_blocks() {
     let is_free = || service.run_line("show a") == "a   free\n";
     // The first blocks on its token, and the second on a warning before that.
     for ttl in ["1h", "none"] {
-        assert!(is_free());
         let mut command = service.command(&words(&format!("acquire a --ttl {ttl}")));
         let holder = command.stdout(output()).stderr(output()).spawn();
         let mut holder = holder.expect("the binary runs");
@@ -49,6 +49,34 @@ fn a_signal_ends_an_acquire_whose_output_blocks() {
         signal("-TERM", holder.id());
         wait_until("it ends", || !is_alive(&holder.id().to_string()));
         assert_eq!(holder.wait().expect("it is a child").signal(), Some(15));
+        assert!(is_free(), "{ttl}");
+    }
+}
+
+#[test]
+fn a_signal_ends_a_command_whose_terminal_is_stopped() {
+    let service = Service::start();
+    service.run_line("acquire a --ttl 1h");
+    let bench = format!(
+        "bench --clients=1 --seconds=600 --endpoints {}",
+        service.endpoint
+    );
+    for (mut command, first_output) in [
+        (service.command(&["top"]), "server 1 leads"),
+        (tenure(&words(&bench)), "Warming up"),
+        (service.command(&words("acquire a --wait 1h")), "waiting"),
+        (
+            service.command(&words("lock a --wait 1h -- true")),
+            "waiting",
+        ),
+    ] {
+        let mut terminal = Terminal::run(command.env("TERM", "xterm"));
+        terminal.wait_for(first_output);
+        terminal.stop_output();
+        signal("-TERM", terminal.id());
+        let pid = terminal.id().to_string();
+        wait_until(&format!("{command:?} ends"), || !is_alive(&pid));
+        assert!(!terminal.is_raw(), "{command:?}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! A terminal with a process in it, for tests that check the screen.
 
 use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
-use rustix::termios::{LocalModes, Termios, Winsize, tcgetattr, tcsetwinsize};
+use rustix::termios::{Action, LocalModes, Termios, Winsize, tcflow, tcgetattr, tcsetwinsize};
 use std::fs::{File, OpenOptions};
 use std::io::{Read as _, Write as _};
 use std::process::{Child, Command, ExitStatus};
@@ -88,6 +88,11 @@ impl Terminal {
         // The thread that reads the screen closes its end at the next output that has no receiver.
         self.output = channel().1;
         drop(self.inside.write_all(b"\n")); // unless other output has ended that thread
+    }
+
+    /// Blocks all further output, as Ctrl-S does.
+    pub(crate) fn stop_output(&self) {
+        tcflow(&self.inside, Action::OOff).expect("it is a terminal");
     }
 
     pub(crate) fn id(&self) -> u32 {

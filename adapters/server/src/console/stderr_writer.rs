@@ -26,6 +26,8 @@ pub(crate) static LEFT_OUT: LazyLock<IntCounter> = LazyLock::new(|| {
 
 /// The queue of this process.
 static MESSAGES: OnceLock<Arc<StderrQueue>> = OnceLock::new();
+/// Whether lines bypass that queue.
+static IS_DIRECT: AtomicBool = AtomicBool::new(false);
 
 /// Returns to the start of the line on a terminal, and erases it.
 const ERASE: &[u8] = b"\r\x1b[K";
@@ -52,7 +54,15 @@ pub fn flush() {
     }
 }
 
-/// Writes whole lines to standard error. After a call to [`start_thread`] it never blocks.
+/// Waits until all lines are written, however long that takes. Later lines are written directly.
+pub fn stop_queueing() {
+    if let Some(messages) = MESSAGES.get() {
+        messages.flush(Duration::MAX);
+        IS_DIRECT.store(true, Ordering::Relaxed);
+    }
+}
+
+/// Writes whole lines to standard error. Between [`start_thread`] and [`stop_queueing`] it never blocks.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StderrWriter;
 
@@ -66,8 +76,8 @@ impl StderrWriter {
 
 fn write_or_enqueue(bytes: &[u8]) -> io::Result<()> {
     match MESSAGES.get() {
-        Some(messages) => messages.enqueue(bytes),
-        None => io::stderr().write_all(bytes)?,
+        Some(messages) if !IS_DIRECT.load(Ordering::Relaxed) => messages.enqueue(bytes),
+        _ => io::stderr().write_all(bytes)?,
     }
     Ok(())
 }

@@ -8,8 +8,8 @@ use crate::commands::claim::wait_notices::{
 use crate::commands::claim::{booking, enclosing_locks};
 use crate::commands::limit::warn_if_no_limit_applies;
 use crate::commands::lock::background_renewal::{WatchedProcess, run_renewer};
-use crate::commands::lock::{exit_by_signal, listen_unless_ignored};
-use crate::connect::native_client::{CLOSE_TIMEOUT, NOTICE_DELAY, client_options, close_client};
+use crate::commands::lock::exit_by_signal;
+use crate::connect::native_client::{NOTICE_DELAY, client_options, close_client};
 use crate::output::client_errors::not_acquired_error;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
@@ -17,13 +17,12 @@ use crate::output::grant::print_grant;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::print::OutputFormat;
 use crate::output::server_log;
-use rustix::process::Signal;
+use crate::signals::exit_timeout::{enforce_exit_timeout, listen_for_stop_signals};
 use std::convert::Infallible;
-use std::io::{self, IsTerminal as _, stderr};
-use std::thread;
+use std::io::{IsTerminal as _, stderr};
 use tenure_client::{Client, Error, Guard, LockRequest, Mode};
-use tenure_rt::signal::Signals;
-use tenure_rt::{block_on, clock, run_blocking, select};
+use tenure_rt::{clock, run_blocking, select};
+use tenure_server::console::stderr_writer;
 
 pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     let acquire = &args.acquire;
@@ -39,14 +38,24 @@ pub(crate) async fn acquire(args: &AcquireCommandArgs) -> Result<(), Exit> {
     if !acquire.wait.is_zero() {
         enclosing_locks::check_wait("acquire", &acquire.claim, &acquire.view.service).await?;
     }
-    server_log::set_quiet(args.quiet);
+    // A blocked message must not keep this thread from withdrawing the claim.
+    server_log::start_notice_thread(args.quiet)?;
+    let done = acquire_until_signal(args, watched).await;
+    stderr_writer::stop_queueing();
+    done
+}
+
+async fn acquire_until_signal(
+    args: &AcquireCommandArgs,
+    watched: Option<WatchedProcess>,
+) -> Result<(), Exit> {
+    let acquire = &args.acquire;
     let client = Client::connect(client_options(
         &acquire.view.service,
         acquire.claim.key.as_ref(),
     ))?;
-    let listen = || listen_unless_ignored(|it| [Signal::INT, Signal::TERM].contains(it));
-    let mut signals = listen()?;
-    exit_soon_after(listen()?)?;
+    let mut signals = listen_for_stop_signals()?;
+    enforce_exit_timeout(|| {})?;
     let request = build_acquire_request(&client, acquire);
     let claim = request.clone().no_renewal().acquire();
     let newest = args.order.newest.as_ref();
@@ -106,22 +115,17 @@ async fn hand_over(
     }
     let grant = guard.grant().clone();
     // A full pipe or a stopped terminal blocks the output.
-    run_blocking(move || print_grant(&grant, &proof.text(), output)).await?
-}
-
-/// Ends this process after one of the signals, even if its main thread is blocked in printing a message.
-fn exit_soon_after(mut signals: Signals) -> io::Result<()> {
-    let watch = async move {
-        let signal = signals.recv().await;
-        clock::sleep(2 * CLOSE_TIMEOUT).await;
-        std::process::exit(exit_by_signal(signal).into())
-    };
-    thread::Builder::new().spawn(|| block_on(watch)).map(drop)
+    run_blocking(move || {
+        stderr_writer::stop_queueing();
+        print_grant(&grant, &proof.text(), output)
+    })
+    .await?
 }
 
 /// Withdraws the claim, also if it was just granted, and ends this process by the signal.
 async fn withdraw_and_exit(client: Client, signal: i32) -> Infallible {
     close_client(client).await;
+    stderr_writer::flush();
     std::process::exit(exit_by_signal(signal).into())
 }
 

@@ -1,6 +1,7 @@
 //! The full-screen mode of the terminal.
 
 use super::render::LockSortOrder;
+use crate::signals::exit_timeout::enforce_exit_timeout;
 use crossterm::cursor::{Hide, MoveTo, Show};
 use crossterm::event::{self, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use crossterm::style::Print;
@@ -21,8 +22,8 @@ pub(super) enum UserAction {
     Quit,
 }
 
-/// The alternate screen of the terminal. Dropping it restores the old screen. Only `kill -9`
-/// prevents that.
+/// The alternate screen of the terminal. Dropping it restores the old screen. Only `kill -9`,
+/// or a terminal that accepts no output, prevents that.
 pub(super) struct Screen {
     events: mpsc::Receiver<event::Event>,
 }
@@ -45,6 +46,7 @@ impl Screen {
             restore_terminal();
             before(panic);
         }));
+        enforce_exit_timeout(|| drop(terminal::disable_raw_mode()))?;
         terminal::enable_raw_mode()?;
         execute!(io::stdout(), EnterAlternateScreen, Hide)?;
         // The thread ends with the process. Nothing wakes it when the screen is closed.
