@@ -132,3 +132,29 @@ fn a_client_with_one_endpoint_or_without_the_option_measures_nothing() {
         assert_eq!(connections(&quiet), 2);
     });
 }
+
+/// Measurements would multiply the handshakes of a crowd.
+#[test]
+fn a_client_measures_nothing_while_its_handshakes_get_no_answer() {
+    test(async {
+        let bind = async || Listener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, 0))).await;
+        let silent = [bind().await, bind().await].map(|it| it.expect("a port is free"));
+        let url = |it: &Listener| format!("https://{}", it.local_addr().expect("it is bound"));
+        let options = Options::new(silent.iter().map(url))
+            .api_key(format!("tnr_0_{}", "1".repeat(32)))
+            .measure_every(Some(Duration::ZERO));
+        let _client = Client::connect(options).expect("the options are good");
+        let mut open = Vec::new();
+        while open.len() < 3 {
+            let incoming = select! { biased;
+                (incoming, _) = silent[0].accept() => incoming,
+                (incoming, _) = silent[1].accept() => incoming,
+            };
+            let mut stream = incoming.handshake().await.expect("there is nothing to do");
+            let mut hello = BytesMut::with_capacity(4096);
+            stream.read(&mut hello).await.expect("it is connected");
+            assert!(!String::from_utf8_lossy(&hello).contains("tenure-measure"));
+            open.push(stream);
+        }
+    });
+}
