@@ -3,6 +3,10 @@
 //! Only a missing answer tells a client that its server hangs, and only a missing request tells a server
 //! behind a proxy that its client has died. Both must be noticed before the claim's turn, so the time
 //! grows with the position. The server only suggests it, since the client must set its timeout.
+//!
+//! If a queue speeds up while a server hangs, the turn of a claim there can come before its client notices.
+//! The claim is then passed over until it returns to its position. To keep the lock for it instead would
+//! let one hung server stall the queue for as long as the longest request.
 
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
