@@ -296,7 +296,7 @@ fields! {
     rate: Option<NonZeroU32> = Parsed(parsers::parse_number_or_none, "expected a number from 1, or none"), NumberOrNone, "500",
         "For the permission `lock`: the most changes that the user can start per second, at each server. For a zone: the most claims and new sessions per second, at each server; not with other fields.";
     role: Role = Parsed(parsers::parse_role, ROLES), OneOf(&["voter", "quorum-only", "observer"]), "observer",
-        "The role of the server. Default: `voter`.";
+        "The role of the server. A new server is a `voter` by default.";
     peer: String = Checked(parsers::parse_address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7632", "The server's address for other servers.";
     client: String = Checked(parsers::parse_address), Text(ADDRESS_BYTES_MAX), "127.0.0.1:7631",
         "The server's address for native clients.";
