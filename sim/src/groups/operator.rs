@@ -7,7 +7,7 @@ use super::{ZONES, founder};
 use crate::Nanos;
 use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
-use tenure_core::base::ids::{ChangeId, ServerGroupId, SnapshotId, ZoneId};
+use tenure_core::base::ids::{ChangeId, ClusterId, ServerGroupId, SnapshotId, ZoneId};
 use tenure_core::config::{
     Change, ConfigAt, GroupChange, GroupStage, Member, MovePlan, Quota, SharedConfig,
 };
@@ -223,7 +223,11 @@ async fn invite_group(sim: &Simulation, number: u8) -> Option<ServerGroupId> {
     let count = if sim.chance(250_000) { 1 } else { 3 };
     let founders = Vec::from_iter((1..=count).map(|it| sim.world().add_server(it)));
     let next_change = |shared: &SharedConfig| {
-        next_invite_change(shared, number, &founders).filter(|_| sim.world().has_faults())
+        // A group's ID comes from its secret, which a real server never repeats.
+        let mut secrets = (number + 1..).step_by(GROUPS.into());
+        let secret = secrets.find(|it| !sim.world().checks.is_lost(ClusterId([*it; 16])))?;
+        next_invite_change(shared, number, [secret; 32], &founders)
+            .filter(|_| sim.world().has_faults())
     };
     let shared = sim.change_home(next_change).await;
     let id = shared.directory().group_named(&group_name(number))?;
@@ -251,9 +255,11 @@ fn group_name(number: u8) -> String {
 pub(super) fn next_invite_change(
     home: &SharedConfig,
     number: u8,
+    secret_hash: [u8; 32],
     founders: &[Member],
 ) -> Option<Change> {
-    let (directory, name, secret_hash) = (home.directory(), group_name(number), [number + 1; 32]);
+    let directory = home.directory();
+    let name = group_name(number);
     let change = match directory.invited_group(&secret_hash) {
         Some(id) => GroupChange::Join {
             secret_hash,

@@ -26,7 +26,9 @@ pub(super) fn start_groups(world: &mut GroupWorld, groups: u8, zones: u16) -> Ve
     let mut home = genesis.clone();
     for number in 1..groups {
         let founders = Vec::from_iter((1..=3).map(|it| world.add_server(it)));
-        home = apply_all(home, |it| next_invite_change(it, number, &founders));
+        home = apply_all(home, |it| {
+            next_invite_change(it, number, [number + 1; 32], &founders)
+        });
     }
     let home = apply_all(home, |it| next_zone(it, zones).or_else(|| next_start(it)));
     let mut all = vec![start_group(world, &genesis, &home)];
