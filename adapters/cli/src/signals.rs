@@ -1,5 +1,4 @@
-//! The handlers of signals that run in threads of their own.
+//! The handlers of signals that `main` installs before it runs a command.
 
-pub(crate) mod exit_timeout;
 pub(crate) mod nonfatal_server_signals;
 pub(crate) mod pid1;

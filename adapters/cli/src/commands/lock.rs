@@ -30,6 +30,7 @@ use wrapper_process::Wrapper;
 pub(crate) mod background_renewal;
 mod closed_output;
 mod command_process;
+pub(crate) mod exit_timeout;
 mod ipc_channel;
 mod ipc_messages;
 mod job_control;
@@ -44,7 +45,6 @@ mod supervisor;
 mod supervisor_handle;
 mod wrapper_process;
 
-pub(crate) use signal_forwarding::listen_unless_ignored;
 pub(crate) use wrapper_process::exit_by_signal;
 
 /// Parses `lock …` alone. To build the parser for all other commands takes a millisecond, each time

@@ -45,7 +45,7 @@ pub(super) fn listen_for_forwarded() -> io::Result<Signals> {
 }
 
 /// Starts to receive some signals. Those that this process ignores stay ignored, also for its children.
-pub(crate) fn listen_unless_ignored(is_wanted: impl Fn(&Signal) -> bool) -> io::Result<Signals> {
+pub(super) fn listen_unless_ignored(is_wanted: impl Fn(&Signal) -> bool) -> io::Result<Signals> {
     let ignored = ignored_signals();
     let numbers = (1..=64).filter(|it| ignored >> (it - 1) & 1 == 0);
     let signals = numbers.filter_map(signal_from_number);

@@ -1,7 +1,7 @@
 //! The full-screen mode of the terminal.
 
 use super::render::LockSortOrder;
-use crate::signals::exit_timeout::enforce_exit_timeout;
+use crate::commands::lock::exit_timeout::enforce_exit_timeout;
 use crossterm::cursor::{Hide, MoveTo, Show};
 use crossterm::event::{self, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use crossterm::style::Print;

@@ -1,6 +1,7 @@
 //! Ends a command that handles SIGINT and SIGTERM itself, but is blocked by a full pipe or a stopped terminal.
 
-use crate::commands::lock::{exit_by_signal, listen_unless_ignored};
+use super::exit_by_signal;
+use super::signal_forwarding::listen_unless_ignored;
 use crate::connect::native_client::CLOSE_TIMEOUT;
 use rustix::process::Signal;
 use std::time::Duration;
