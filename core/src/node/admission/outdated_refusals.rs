@@ -42,8 +42,7 @@ impl Node {
             }
             Some(RejectReason::Failed(Failure::NoQuorum)) => self.is_sole_voter_starting(),
             Some(_) => false,
-            // Below level 6 a claim loses its pool, and most of the longest wait.
-            None if matches!(&request.ask, ClientRequest::Acquire(it) if it.pool.is_some() || it.wait_ms == WAIT_MS_MAX) => {
+            None if is_reduced_below_level_6(&request.ask) => {
                 self.machine.level() < Level::VERSION_0_5
             }
             // Below level 5 a claim loses its search, and would then not match its first attempt.
@@ -65,4 +64,13 @@ impl Node {
     fn is_sole_voter_starting(&self) -> bool {
         self.config.quorum() == 1 && self.machine.applied() <= self.readiness.decided_slot_at_boot()
     }
+}
+
+/// Whether a request would lose its pool, or most of the longest wait. A stale dry run must not wait.
+fn is_reduced_below_level_6(request: &ClientRequest) -> bool {
+    if let ClientRequest::Explain { ask, is_stale } = request {
+        return !is_stale && is_reduced_below_level_6(ask);
+    }
+    matches!(request, ClientRequest::Acquire(it) if it.pool.is_some() || it.wait_ms == WAIT_MS_MAX)
+        || matches!(request, ClientRequest::Convert(it) if it.wait_ms == WAIT_MS_MAX)
 }

@@ -2,10 +2,11 @@
 
 use super::*;
 use crate::base::limits::{
-    CUT_OFF_NOTICE, READS_MAX, STRANGER_READ_INTERVAL, STRANGER_SHARE_OF_READS,
+    CUT_OFF_NOTICE, READS_MAX, STRANGER_READ_INTERVAL, STRANGER_SHARE_OF_READS, WAIT_MS_MAX,
 };
 use crate::config::Unauthenticated;
 use crate::node::output::NotReady;
+use crate::node::tests::levels::upgraded_from;
 
 /// The changes that the third server misses: a user, a permission for an old user, and a zone.
 fn cluster_with_follower_behind() -> World {
@@ -193,4 +194,40 @@ fn strangers_leave_room_for_the_reads_of_others_and_free_their_share() {
         world.cut.clear();
         world.run(MS * 1_000);
     }
+}
+
+/// The proof is wrong, so a reply shows that the server has planned the request at the level that it knows.
+#[test]
+fn a_server_catches_up_before_it_reduces_a_conversion_or_a_dry_run_to_its_level() {
+    let mut world = upgraded_from(Level::VERSION_0_4);
+    world.nodes.remove(&3);
+    world.run(MS * 4_000);
+    let follower = 3 - world.leader();
+    world.isolate(follower);
+    let conversion = |wait_ms| {
+        let found = samples("a").into_iter().find_map(|it| match it {
+            ClientRequest::Convert(convert) => Some(convert),
+            _ => None,
+        });
+        let mut convert = found.unwrap();
+        convert.wait_ms = wait_ms;
+        ClientRequest::Convert(convert)
+    };
+    let dry_run = |is_stale| ClientRequest::Explain {
+        ask: Box::new(conversion(WAIT_MS_MAX)),
+        is_stale,
+    };
+    let requests = [
+        conversion(1),
+        conversion(WAIT_MS_MAX),
+        dry_run(true),
+        dry_run(false),
+    ];
+    let tags = requests.map(|it| world.submit(follower, RetryIdentity::None, it));
+    world.run(MS * 10);
+    let planned = Some(&Reply::Failed(Failure::BadProof));
+    assert_eq!(
+        tags.map(|it| world.reply(it)),
+        [planned, None, planned, None]
+    );
 }
