@@ -2,6 +2,7 @@
 //! wait, updated until the user quits.
 
 use crate::args::ServiceArgs;
+use crate::commands::lock::exit_timeout::enforce_exit_timeout;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::native_client::connect_client;
 use crate::connect::{credentials, http};
@@ -78,6 +79,7 @@ async fn print_once(mut looker: ClusterSampler) -> Result<(), Exit> {
 /// Updates the screen after news, a key, or a change of its size.
 async fn run_full_screen(looker: ClusterSampler) -> io::Result<()> {
     let mut stop = StopSignals::listen()?;
+    enforce_exit_timeout(|| drop(crossterm::terminal::disable_raw_mode()))?;
     let mut screen = Screen::open()?;
     let mut picture = TopView::default();
     let mut looking = pin!(sample_after_pause(Duration::ZERO, looker));

@@ -1,7 +1,6 @@
 //! The full-screen mode of the terminal.
 
 use super::render::LockSortOrder;
-use crate::commands::lock::exit_timeout::enforce_exit_timeout;
 use crossterm::cursor::{Hide, MoveTo, Show};
 use crossterm::event::{self, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use crossterm::style::Print;
@@ -46,7 +45,6 @@ impl Screen {
             restore_terminal();
             before(panic);
         }));
-        enforce_exit_timeout(|| drop(terminal::disable_raw_mode()))?;
         terminal::enable_raw_mode()?;
         execute!(io::stdout(), EnterAlternateScreen, Hide)?;
         // The thread ends with the process. Nothing wakes it when the screen is closed.
