@@ -38,6 +38,12 @@ export async function terminate(work, processes, killAt) {
     }
 }
 
+/** Includes those of `listed` that have ended since, because `terminate` would follow them to the whole step.
+ * @type {(work: Work, step: Entry, listed: Entry[]) => Entry[]} */
+function processesOfStep(work, step, listed) {
+    return [...work.follow([step]), ...listed.filter((it) => it.outputFile && it.outputFile === step.outputFile)];
+}
+
 /**
  * Also stops the ordinary steps that begin later: after `continue-on-error`, or a loss between two steps. If the
  * runner does not show their kind, all steps after a failed one count as cleaning up.
@@ -49,7 +55,7 @@ export async function stopWork(work, { killAt, hasFailed, isOver }) {
     for (let isFirst = true; isFirst || !isOver(); isFirst = false) {
         const { processes, step } = work.find();
         const isDue = (isFirst && !hasFailed) || isOrdinary(); // after `find`, as steps follow quickly
-        const spared = step && !isDue ? work.follow([step]) : [];
+        const spared = step && !isDue ? processesOfStep(work, step, processes) : [];
         if (step && isDue) failRunningStep();
         if (step && isRunning(step)) hasFailed = true;
         const targets = processes.filter(({ pid }) => !spared.some((it) => it.pid === pid));

@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { describe, test } from "node:test";
 import { Client } from "../../dist/cjs/index.js";
 import { Work, findProcess } from "../processes.mjs";
+import { stopWork } from "../stop.mjs";
 import { pathOf, removeJobs } from "./job.mjs";
 import { CHECKS, EXAMPLES, github, laterJob, verifyingJob } from "./examples.mjs";
 import { Workflow, setting, until } from "./workflow.mjs";
@@ -279,6 +280,16 @@ function laterSteps() {
             assert.deepEqual([await status, job.read("cleaned")], ["failure", "yes"]);
         });
     }
+    test("a step that cleans up is spared although its child ends during the search", async (t) => {
+        // No real process has this start time, so none gets a signal.
+        const step = { pid: 2, parent: 1, start: -1, isMarked: true, isAction: false, outputFile: "output" };
+        const work = new Work(step, undefined);
+        t.mock.method(work, "find", () => ({ step, processes: [step, { ...step, pid: 3, parent: 2 }] }));
+        const follow = t.mock.method(work, "follow", () => []);
+        follow.mock.mockImplementationOnce(() => /** @type {never} */ ([step]));
+        await stopWork(work, { killAt: 0, hasFailed: true, isOver: () => true });
+        assert.equal(follow.mock.callCount(), 1, "it searched for processes to kill");
+    });
     test("a lock that is taken for cleaning up stops that work", async (t) => {
         const { job, lock } = await newJob(t);
         const again = { inputs: { lock, ttl }, condition: CLEAN_UP.condition };
