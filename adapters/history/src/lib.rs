@@ -19,11 +19,6 @@
 //! | `store` | appends, commits, fills gaps, and deletes what is too old or too much |
 //! | `threads` | runs a store and its searches, with the feature of this name |
 
-#![cfg_attr(
-    not(feature = "threads"),
-    allow(dead_code, unused_imports, reason = "only `threads` uses some items")
-)]
-
 mod files;
 mod format;
 mod search;

@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use tenure_core::base::ids::{ClusterId, ZoneId};
+#[cfg(feature = "threads")]
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::history_record::{HistoryBatch, LogSpan, RecordReader};
 
@@ -27,6 +28,7 @@ mod manifest;
 mod retention;
 
 pub use manifest::OpenError;
+#[cfg(feature = "threads")]
 pub(crate) use retention::CLOCK_ERROR_MAX;
 
 /// The history of a server.
@@ -182,6 +184,7 @@ impl Store {
     }
 
     /// Takes the marks off segments whose damage was a passing error.
+    #[cfg(feature = "threads")]
     pub(crate) fn clear_damage(&mut self, zone: ZoneId, numbers: &[u64]) {
         for number in numbers {
             self.is_dirty |= self.manifest.log_mut(zone).set_damaged(*number, false);
@@ -198,6 +201,7 @@ impl Store {
     }
 
     /// A number that changes when entries go missing, or are no longer missing.
+    #[cfg(feature = "threads")]
     pub(crate) fn missing_fingerprint(&self) -> u64 {
         let spans = self.manifest.logs().flat_map(ZoneLog::missing_spans);
         spans.fold(self.space.has_room_to_fill().into(), |sum: u64, span| {
@@ -205,6 +209,7 @@ impl Store {
         })
     }
 
+    #[cfg(feature = "threads")]
     pub(crate) const fn last_entry_time(&self) -> TimeOfDay {
         self.manifest.through.time
     }

@@ -183,6 +183,7 @@ impl ZoneView {
     }
 
     /// The numbers of the segments that are marked as damaged, although all of them can be read.
+    #[cfg(any(test, feature = "threads"))]
     pub(crate) fn find_intact_marked_segments(&mut self) -> Vec<u64> {
         let marked = self.log.segments().iter().filter(|it| it.is_damaged);
         let mut segments = Vec::from_iter(marked.copied());

@@ -106,6 +106,7 @@ impl Manifest {
         self.zones.entry(zone).or_insert_with(|| self.blank.clone())
     }
 
+    #[cfg(feature = "threads")]
     pub(super) fn logs(&self) -> impl Iterator<Item = &ZoneLog> {
         self.zones.values().chain([&self.blank])
     }
