@@ -17,7 +17,7 @@ from containers import folder, run
 from control_plane import CHART, Namespace, attempt, start_kubernetes, until
 
 MANIFESTS = Path("adapters/packaging/kubernetes.yaml")
-RELEASES = ["67d7e9d2", "f0103468", "f185e645", "3d428976"]
+RELEASES = ["67d7e9d2", "f0103468", "f185e645", "3d428976", "6e5f3aa01"]
 RELEASES_WITH_CHART = RELEASES[2:]
 # Its chart has the policy with `rollout.automatic`, and no alerts by default.
 FIRST_WITH_CHART = RELEASES_WITH_CHART[0]

@@ -11,6 +11,9 @@ const LATER_MS: f64 = 600_000.0;
 /// Fields that a server measures from its own start.
 const NOT_STORED: [&str; 2] = ["last_heard_ms", "lag_ms"];
 
+/// Fields of an API key of level 6 that depend on today's date, or on its use by the test.
+const OF_KEY_TODAY: [&str; 3] = ["ends_soon", "idle_ms", "refused"];
+
 /// The whole lengths of grants and closures that the stored histories leave open.
 const UNFINISHED: [&str; 2] = [".overlap.held.longest_ms", ".overlap.closed.longest_ms"];
 
@@ -25,10 +28,15 @@ pub(crate) fn assert_includes(location: &str, old: &Value, new: &Value) {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
             let is_past_event = old.contains_key("time");
-            for (name, old) in old
-                .iter()
-                .filter(|(name, _)| !NOT_STORED.contains(&name.as_str()))
-            {
+            let is_key_with_date = location.contains(".api_keys[") && old.contains_key("id");
+            // The size of the configuration depends on its format, and on the members.
+            let is_size = location.contains(".bounds[") && old["name"] == "bytes";
+            let is_compared = |name: &str| {
+                !(NOT_STORED.contains(&name)
+                    || (is_key_with_date && OF_KEY_TODAY.contains(&name))
+                    || (is_size && name == "used"))
+            };
+            for (name, old) in old.iter().filter(|(name, _)| is_compared(name)) {
                 let location = format!("{location}.{name}");
                 let Some(new) = new.get(name) else {
                     panic!("{location} is gone: it was {old}");
@@ -37,6 +45,9 @@ pub(crate) fn assert_includes(location: &str, old: &Value, new: &Value) {
                 if is_unfinished || (is_past_event && name == "age_ms") {
                     // It grows with the time of day, also while no server runs.
                     assert!(new.as_u64() >= old.as_u64(), "{location}: {old}, {new}");
+                } else if is_key_with_date && name == "remaining_ms" {
+                    // It shrinks with the time of day. The stored file for `apply` has the exact end.
+                    assert!(new.as_u64() <= old.as_u64(), "{location}: {old}, {new}");
                 } else if name == "now" {
                     assert!(new.as_str() >= old.as_str(), "{location}: {old}, {new}");
                 } else if !is_moved_by_time(&location, name, old, new) {
@@ -64,6 +75,7 @@ fn is_moved_by_time(location: &str, name: &str, old: &Value, new: &Value) -> boo
     let passed = match name {
         "held_ms" | "waiting_ms" | "age_ms" | "oldest_ms" => new - old,
         "remaining_ms" | "lock_delay_remaining_ms" | "revoked_ms" => old - new,
+        "wait_remaining_ms" | "earliest_start_ms" => old - new,
         _ => return false,
     };
     assert!(

@@ -1,4 +1,4 @@
-//! The types that the Rust libraries of 3d428976 export. A program may build or match most of them
+//! The types that the Rust libraries of 6e5f3aa01 export. A program may build or match most of them
 //! whole, so a further field or variant stops this file from compiling, as it would that program.
 //!
 //! `tests/tidy/exported_types.rs` checks that each type which is not listed here can be extended.
@@ -139,11 +139,11 @@ mod client {
     }
 
     others! {
-        Bytes, Claimant, Client, ClientSettings, ClusterTime, Connector, DetailedEventPage, Dialer,
-        EditedTags, Election, Fence, Group, Guard, HostTime, ItemFailure, ItemGuard, ItemId, Key,
-        Leadership, LockRequest, LockSet, Members, Observing, Options, Order, PrivateKey,
-        PushRequest, Pushed, Renewal, Selector, SessionId, Slot, Sources, TagEdit, Tags,
-        TakeRequest, TicketId, Version, Watching
+        Booking, Bytes, CancelledBooking, Claimant, Client, ClientSettings, ClusterTime, Connector,
+        DetailedEventPage, Dialer, EditedTags, Election, Fence, Group, Guard, HeldBy, HostTime,
+        ItemFailure, ItemGuard, ItemId, Key, Leadership, LockRequest, LockSet, Members, Observing,
+        Options, Order, Pick, PrivateKey, PushRequest, Pushed, Renewal, Selector, SessionId, Slot,
+        Sources, TagEdit, Tags, TakeRequest, TicketId, Version, Watching
     }
 }
 

@@ -9,7 +9,7 @@ use std::process::{Command, Output};
 use tenure_tests::binary::tenure;
 use tenure_tests::http::Http;
 use tenure_tests::members::{Members, PATIENCE, wait_until};
-use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL};
+use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL, SIGN_IN_LEVEL};
 
 /// One of each command, in an order in which all succeed.
 const NEW: [&str; 7] = [
@@ -30,6 +30,14 @@ const OF_LEVEL_5: [&str; 6] = [
     "taint deploy/* freeze=week",
     "acquire long --ttl 30d",
     "renew staging --ttl 7d --owner ann",
+];
+
+/// Commands that need level 6. They follow those of level 5.
+const OF_LEVEL_6: [&str; 4] = [
+    "acquire staging --ttl 1h --owner bob --when-free",
+    "cancel staging --owner bob",
+    "acquire --labels os>=14 --wait 2d",
+    "export",
 ];
 
 #[test]
@@ -84,7 +92,7 @@ fn pools_work_during_an_upgrade_and_counts_taints_by_name_and_long_leases_after_
 }
 
 #[test]
-fn counts_taints_by_name_and_long_leases_work_during_a_later_upgrade() {
+fn the_features_of_a_release_work_during_its_upgrade() {
     for release in Release::built_from_level(COUNTS_LEVEL) {
         let released = release.program();
         let mut members = Members::new(3);
@@ -101,7 +109,10 @@ fn counts_taints_by_name_and_long_leases_work_during_a_later_upgrade() {
             wait_until_ready(&members, member);
             let succeeds = |line: &str| run_ok(program.as_os_str(), members.client(member), line);
             succeeds(&format!("zone add at-{member}"));
-            for line in before.iter().chain(&OF_LEVEL_5) {
+            let of_level_6 = OF_LEVEL_6
+                .iter()
+                .filter(|_| release.level() >= SIGN_IN_LEVEL);
+            for line in before.iter().chain(&OF_LEVEL_5).chain(of_level_6) {
                 succeeds(&format!("--zone at-{member} {line}"));
             }
         }

@@ -9,6 +9,7 @@ use tenure_tests::release::Release;
 const SHORT_WAITS_LEVEL: u8 = 5;
 
 #[test]
+#[ignore = "needs TENURE_RELEASES=all"]
 fn a_released_server_serves_unlimited_waits_and_refuses_what_it_lacks() {
     let Some(release) = Release::built_at_level(SHORT_WAITS_LEVEL) else {
         return;

@@ -17,6 +17,7 @@ mod long_waits;
 mod matched;
 #[expect(deprecated, reason = "a program of a release uses the old names")]
 mod program;
+mod program_with_bookings;
 mod program_with_failures;
 mod program_with_owners;
 mod program_with_pools;

@@ -309,6 +309,39 @@ def configured(server: Server) -> None:
     server.ask("stricter rate", 201, "PUT", "/v1/limits/calls/overrides/ann", "group=caller=ann&max=1")
 
 
+def booked(server: Server) -> None:
+    """Waiting bookings, claims for a pool that grows, a required limit, and a channel with many pairs."""
+    def post(name: str, target: str, body: str, status: int = 200) -> dict:
+        return server.ask(name, status, "POST", target, body, Idempotency_Key=name.replace(" ", "-"))
+
+    post("has the rig", "/v1/locks/rig", "holder=ann&owner=ann&ttl=30d")
+    for owner in ["bob", "carol", "dan", "eve"]:
+        post(f"{owner} books the rig", "/v1/locks/rig", f"holder={owner}&owner={owner}&ttl=3d&detached=true", 202)
+    server.ask("cancelled booking", 200, "DELETE", "/v1/bookings?lock=rig&owner=carol")
+    post("watch", "/v1/locks/watch/1:label", "set=kind=watch,os=14")
+    pool = f"any=first&labels=kind=watch and os>=13 and not loaner=yes&ttl={DAY}"
+    post("has a watch", "/v1/locks", f"{pool}&holder=ann")
+    post("waits for a new watch", "/v1/locks", f"{pool}&holder=carol&wait=30d&async=true", 202)
+    post("books a new watch", "/v1/locks", f"{pool}&holder=bob&owner=bob&detached=true", 202)
+    server.ask("licences", 201, "PUT", "/v1/limits/licences", "group=tool&max=1")
+    licence = f"limits=tool=cad&require_limit=licences&ttl={DAY}"
+    post("has the licence", "/v1/locks", f"{licence}&holder=ann")
+    post("requires a limit", "/v1/locks", f"{licence}&holder=bob&wait={DAY}&async=true", 202)
+    post("wide item", "/v1/queues/wide/items", "channel=a=1,b=2,c=3,d=4,e=5,f=6&data=six pairs")
+
+
+def trusted(server: Server) -> None:
+    """A trust rule, an extended key, a removed key, and a tunnel that is turned off."""
+    rule = "issuer=https://login.example&audience=locks&claims=groups=qa&name_claim=email"
+    server.ask("trust rule", 200, "POST", "/v1/users/testers/trust-rules", f"{rule}&by=ann")
+    # The end of a key's ID names the token key.
+    authority = server.raw("GET", "/v1/users")[1]["users"][0]["api_keys"][0]["id"][-8:]
+    for name, digits, ttl in [("key to extend", "5f", "14d"), ("extended key", "5f", "730d"), ("key to remove", "7e", "14d")]:
+        server.ask(name, 200, "PUT", f"/v1/api-keys/{digits * 28}{authority}", f"user=guest&ttl={ttl}&by=ann")
+    server.ask("removed key", 200, "DELETE", "/v1/api-keys/7e7e7e7e?by=ann")
+    server.ask("no tunnel", 200, "PATCH", "/v1/config", "tunnel=off&by=ann")
+
+
 def ended_waits(server: Server) -> None:
     """The commands of a wait that a newer run overtook, and of an offer whose client must ask again."""
     def waiting_ms() -> int:
@@ -396,6 +429,9 @@ def keep(name, server, folders):
     printed = PRINTED if len(server) == 1 else PRINTED_OF_MEMBERS
     looks = server[0].look(["default", "shop", "closing", "slow"], printed)
     time.sleep(0.1)
+    # All servers first, since the supervisor of a killed client releases its lock.
+    for each in server:
+        each.process.kill()
     for each in server:
         each.kill()
     with open(f"{DATA}/{name}.json", "w", encoding="utf-8") as file:
@@ -411,7 +447,7 @@ def alone(folder):
     data = f"{folder}/data"
     server = Server(("127.0.0.1", PORT), data, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", data])
     server.wait_until_ready()
-    for part in [holders, sessions, written, queued, shared, pooled, configured, ended_waits, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, shared, pooled, configured, booked, trusted, ended_waits, waiters, connected, lately]:
         part(server)
     with open(f"{DATA}/openapi.json", "w", encoding="utf-8") as file:
         json.dump(server.raw("GET", "/openapi.json")[1], file, separators=(",", ":"))
@@ -423,7 +459,7 @@ def behind_a_snapshot(folder):
     old, data, secret = f"{folder}/old", f"{folder}/data", f"{folder}/secret"
     first = Server(("127.0.0.1", PORT), old, ["--bootstrap", "--listen", f"127.0.0.1:{PORT}", "--data", old])
     first.wait_until_ready()
-    for part in [holders, sessions, written, queued, shared, pooled, configured, ended_waits, waiters]:
+    for part in [holders, sessions, written, queued, shared, pooled, configured, booked, trusted, ended_waits, waiters]:
         part(first)
     fill(first, 2)
     # The log before the first snapshot is gone a moment later, and a newcomer needs the second.
@@ -462,7 +498,7 @@ def three(folder):
         servers.append(Server((MEMBERS, 7600 + 10 * (member - 1)), data, ["--config", file]))
     for server in servers:
         server.wait_until_ready()
-    for part in [holders, sessions, written, queued, shared, pooled, configured, ended_waits, waiters, connected, lately]:
+    for part in [holders, sessions, written, queued, shared, pooled, configured, booked, trusted, ended_waits, waiters, connected, lately]:
         part(servers[0])
     names = [f"data-{m}" for m in members] + [f"{m}.toml" for m in members] + ["token.key"]
     keep("three", servers, [f"{folder}/{name}" for name in names])
@@ -475,7 +511,7 @@ def frames(folder):
     lines = []
     with open(f"{HERE}/../vectors/client_requests.txt", encoding="ascii") as requests:
         golden = [line.split() for line in requests if not line.startswith("#")]
-    for file in ["client_work.txt", "client_level_4.txt", "client_level_5.txt"]:
+    for file in ["client_work.txt", "client_level_4.txt", "client_level_5.txt", "client_level_6.txt"]:
         with open(f"{HERE}/../vectors/{file}", encoding="ascii") as pairs:
             golden += [line.split() for line in pairs if not line.startswith("#")][::2]
     for number, (name, request) in enumerate(golden, 1):
@@ -503,14 +539,15 @@ VALUES = {
     "CAPACITY": "5", "CHANGE": "1", "CONDITION": "env=1u8", "DIR": "data", "FILE": "key.pem", "FOLDER": "folder",
     "FORMAT": "json", "HASH": "00ff", "HOST:PORT": "127.0.0.1:7600", "HOST:PORT,…": "127.0.0.1:7600,127.0.0.1:7610", "ID": "1",
     "MEMBER": "2", "MODE": "shared", "MODE:NAME": "shared:name", "MOMENT": "7.1", "N": "1", "N/CAPACITY": "2/5", "NAME": "name",
-    "NAME=VALUE": "locks=1", "NAMES": "env,-shard", "OUTPUT": "json", "PAIRS": "{env=1u8}", "PORT": "7600",
+    "NAME=VALUE": "locks=1", "NAMES": "env,shard", "OUTPUT": "json", "PAIRS": "{env=1u8}", "PORT": "7600",
     "PREFIX": "name", "PROGRAM": "program", "SECONDS": "1", "SESSION": "1" * 32, "SHELL": "bash", "TEXT": "text",
     "TICKET": "7", "TIME": "30s", "TIMES": "1", "TOKEN": "7." + "1" * 64, "ZONE": "zone",
     "HOST": "127.0.0.1", "HOST,…": "localhost", "LIMIT": "name", "N|none": "1", "ORDER": "oldest", "PATH": "data", "QUEUE": "name",
     "RETRY": "back", "RIGHT": "lock deploy/*", "SECRET": "@key.pem", "TEXT|@FILE|@-": "text", "URL": "http://127.0.0.1:7609", "USER": "name",
     "GROUP": "name", "GROUP,…": "perth,oslo", "ID|all|CONDITION": "all", "NUMBER": "1", "PERMISSION": "lock deploy/*",
     "PLACE": "au.perth", "POSITION": "7.1", "TIME|POSITION": "7.1", "ADDRESS": "127.0.0.1:7600", "PID": "1", "SIGNAL,…": "TERM,INT",
-    "NAME=N": "name=1",
+    "NAME=N": "name=1", "CLAIM": "sub", "LEVEL": "5", "HOST[:PORT]": "127.0.0.1", "STRATEGY": "random", "ZONE/LIMIT": "zone/name",
+    "DIGITS": "0a1b2c3d", "NEW_FILE": "new.key",
 }
 
 
@@ -534,7 +571,8 @@ def commands(folder):
         # What stands for itself comes after the flags, up to a command to run.
         free = re.sub(r"<--.*?> (?=<)|--\S+ <\S+>", "", usage.split(" -- ")[0])
         free = free.replace("<CHANGE>", "<NAME=VALUE>")  # of a label or taint, and no number
-        free = [VALUES[value] for value in re.findall(r"[<\[]([A-Z=]+)[>\]]", free) if value != "OPTIONS"]
+        free = free.replace("<ID>", "<DIGITS>") if verbs[0] == "user" else free  # of a key or a trust rule
+        free = [VALUES[value] for value in re.findall(r"[<\[]([A-Z=_]+)[>\]]", free) if value != "OPTIONS"]
         for line in [words, short_words]:
             if line != verbs or line is words:
                 line += free

@@ -2,17 +2,25 @@
 """make_groups.py BINARY FOLDER: writes a secure cluster with groups and history with a new release.
 
 `groups.tar.gz` has the data of `home`, which keeps the zone `office`; of `perth`, to which
-`default` and `shop` have moved; of `oslo`, which waits for its first zone; and a backup of the
-first two. `groups.json` has the secrets and the last output of each list. Like make_secure.py,
-this needs a network namespace of its own.
+`default`, `shop` and `lab` have moved; of `oslo`, which waits for its first zone; a backup of the
+first two; and the export. `groups.json` has the secrets and the last output of each list. Like
+make_secure.py, this needs a network namespace of its own.
 """
 
 import subprocess
 
-from make_secure import HOST, PORTS, Cluster, run_in_scratch_folder, store, wait_until
+from make_secure import (
+    HOST,
+    PORTS,
+    TEN_YEARS,
+    Cluster,
+    add_changed_keys,
+    run_in_scratch_folder,
+    stop,
+    store,
+    wait_until,
+)
 
-# The history lasts ten years, which is the maximum.
-HISTORY_AGE = "3650d"
 STATE = (
     "user ls",
     "ls",
@@ -72,6 +80,14 @@ def add_closures(cluster: Cluster, key: str, zone: str) -> None:
     run("lock nightly --at-least 20h --holder ann -- true")
 
 
+def add_waiting_booking(cluster: Cluster, key: str) -> None:
+    """It has a zone of its own, whose lists are not compared: a restore ends it."""
+    cluster.run("zone", "add", "lab")
+    for owner in ("ann", "bob"):
+        booking = f"acquire rig --zone lab --ttl 30d --owner {owner} --holder {owner} --when-free"
+        cluster.run(*booking.split(), api_key=key)
+
+
 def remove_zone(cluster: Cluster, key: str) -> str:
     """Uses the zone `gone` in `perth`, and removes it. Returns its last token."""
     cluster.run("zone", "gone", "group=perth")
@@ -90,21 +106,27 @@ def servers_time() -> str:
 
 def write(cluster: Cluster) -> None:
     cluster.start("--bootstrap")
-    cluster.run("config", "set", f"history_age={HISTORY_AGE}")
+    cluster.run("config", "set", f"history_age={TEN_YEARS}")
     cluster.run("zone", "shop", "locks=100")
     cluster.run("zone", "office", "locks=100")
-    key = cluster.run("user", "add", "ann", "--admin")
+    key = cluster.add_user("ann", "--admin")
     start = servers_time()
     tokens = {"held/home": add_events(cluster, key, "default", "home")}
     tokens["held/before"] = add_events(cluster, key, "shop", "before")
     add_events(cluster, key, "office", "office")
     for zone in ("office", "shop"):
         add_closures(cluster, key, zone)
+    add_waiting_booking(cluster, key)
     add_group(cluster, "perth")
-    cluster.run("group", "move", "default", "shop", "--to", "perth")
+    cluster.run("group", "move", "default", "shop", "lab", "--to", "perth")
     tokens["held/after"] = add_events(cluster, key, "shop", "after")
     tokens["removed"] = remove_zone(cluster, key)
-    keys = {"admin": key, "invitation": add_group(cluster, "oslo")}
+    keys = {"admin": key}
+    add_changed_keys(cluster, keys)
+    rule = "--issuer https://login.example --audience locks --claim groups=qa --name email"
+    cluster.run("user", "trust", "testers", *rule.split())
+    keys["invitation"] = add_group(cluster, "oslo")
+    cluster.export()
     end = servers_time()
     wait_until(
         "perth has copied the history",
@@ -128,6 +150,7 @@ def write(cluster: Cluster) -> None:
     for name, port in (("perth", PORTS[1]), ("home", PORTS[0])):
         cluster.run("snapshot", "save", f"{name}.backup", "--endpoints", f"{HOST}:{port + 1}")
     looks = {command: cluster.rows(command) for command in (*STATE, "group ls", *history)}
+    stop(cluster)
     store(cluster, "groups", {"keys": keys, "tokens": tokens, "looks": looks})
 
 

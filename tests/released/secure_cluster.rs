@@ -36,8 +36,13 @@ impl Cluster {
     /// Starts a server at the next ports.
     pub(crate) fn start(&mut self, words: &[&str]) {
         let listen = format!("{}:{}", self.address, 7600 + 10 * self.servers.len());
+        self.serve(&[&["--listen", &listen], words].concat());
+    }
+
+    /// Starts a server with only these arguments.
+    pub(crate) fn serve(&mut self, words: &[&str]) {
         let mut serve = Command::new(tenure());
-        serve.args(["serve", "--listen", &listen]).args(words);
+        serve.arg("serve").args(words);
         let server = Process::start(serve.current_dir(self.folder()));
         self.servers.push(server);
     }
@@ -65,6 +70,26 @@ impl Cluster {
         }
     }
 
+    /// The program `client`, which trusts the stored authority and has only the first server's URL.
+    pub(crate) fn command_at_url(&self, client: &Path) -> Command {
+        let mut command = Command::new(client);
+        command.env("TENURE_ENDPOINTS", format!("https://{}:7600", self.address));
+        command
+            .env("TENURE_CA", "ca.crt")
+            .current_dir(self.folder());
+        command
+    }
+
+    /// Asserts that the cluster is as the release has exported it, with the same ends of its keys.
+    pub(crate) fn assert_matches_export(&self, client: &Path) {
+        let admin = self.user(client, "admin");
+        assert_eq!(admin.succeeds("apply cluster.toml --prune"), "no changes\n");
+        let old = std::fs::read_to_string(self.store.path("cluster.toml")).expect("it is stored");
+        let new = admin.succeeds("export");
+        let gone = Vec::from_iter(old.lines().filter(|line| !new.contains(line)));
+        assert_eq!(gone.len(), 1, "one key has expired since: {gone:?}\n{new}");
+    }
+
     /// The program `client` with the stored API key of this name.
     pub(crate) const fn user<'a>(&'a self, client: &'a Path, key: &'a str) -> User<'a> {
         User {
@@ -88,6 +113,7 @@ impl User<'_> {
         let mut command = Command::new(self.client);
         command.env("TENURE_API_KEY", store.secret("keys", self.key));
         command.env("TENURE_ENDPOINTS", format!("{address}:7601"));
+        command.current_dir(self.cluster.folder());
         command.args(line.split(' ')).output().expect("it runs")
     }
 

@@ -6,7 +6,7 @@ use crate::secure_cluster::Cluster;
 use tenure_tests::binary::tenure;
 use tenure_tests::members::wait_until;
 use tenure_tests::network::{add_remote_address, in_network_namespace};
-use tenure_tests::release::{COUNTS_LEVEL, GROUPS_LEVEL, Release};
+use tenure_tests::release::{COUNTS_LEVEL, GROUPS_LEVEL, Release, SIGN_IN_LEVEL};
 
 /// The locks that `make_groups.py` leaves held, with their zones.
 const HELD: [(&str, &str); 3] = [
@@ -31,6 +31,11 @@ fn groups_open_with_their_history_and_a_waiting_group_takes_a_zone() {
             assert_views_unchanged(&cluster, |_| true);
 
             let admin = cluster.user(tenure(), "admin");
+            if release.level() >= SIGN_IN_LEVEL {
+                cluster.assert_matches_export(tenure());
+                admin.succeeds("release rig --zone lab --owner ann");
+                admin.succeeds("verify rig --zone lab --owner bob");
+            }
             admin.succeeds("group move shop --to oslo");
             cluster.wait_until_ready();
             wait_until("oslo has copied the history", || {
@@ -85,6 +90,12 @@ fn assert_locks_go_on(release: Release, cluster: &Cluster) {
         admin.assert_refused(&claim, "held");
         admin.succeeds(&format!("release {lock} --zone {zone} --token {token}"));
         assert!(fence(&admin.succeeds(&claim)) > fence(token));
+    }
+    if release.level() >= SIGN_IN_LEVEL {
+        let claim = "lock guest/1 --zone shop -- true";
+        cluster.user(tenure(), "extended").succeeds(claim);
+        let withdrawn = cluster.user(tenure(), "withdrawn");
+        withdrawn.assert_refused(claim, "unknown API key");
     }
     if release.level() >= COUNTS_LEVEL {
         admin.assert_refused("acquire phone/1 --zone shop", "broken");

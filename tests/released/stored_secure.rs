@@ -1,5 +1,5 @@
 //! The secure cluster of a release opens, and its backup is restored: users, API keys, the
-//! authority, limits and items are there, for clients of this version and of the release.
+//! authority, trust rules, limits and items are there, for clients of this version and of the release.
 
 use crate::compare::assert_includes;
 use crate::fixtures::Store;
@@ -9,7 +9,7 @@ use std::net::IpAddr;
 use std::path::Path;
 use tenure_tests::binary::tenure;
 use tenure_tests::network::{add_remote_address, in_network_namespace};
-use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL, USERS_LEVEL};
+use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL, SIGN_IN_LEVEL, USERS_LEVEL};
 use tenure_tests::skip::can_run;
 
 #[test]
@@ -17,7 +17,7 @@ fn a_secure_cluster_opens() {
     in_network_namespace("stored_secure::a_secure_cluster_opens", || {
         let address = add_remote_address();
         for release in Release::all_from_level(USERS_LEVEL) {
-            check_with_client(release, &open(release, address), tenure());
+            check_opened(release, address, tenure());
         }
     });
 }
@@ -34,6 +34,11 @@ fn a_backup_is_restored() {
             admin.assert_refused("acquire lost", "zone-closed");
             admin.succeeds("config set freeze=off");
             check_with_client(release, &cluster, tenure());
+            if release.level() >= SIGN_IN_LEVEL {
+                // A restore ends waiting bookings.
+                admin.succeeds("release rig --zone lab --owner ann");
+                admin.succeeds("acquire rig --zone lab");
+            }
         }
     });
 }
@@ -48,17 +53,55 @@ fn a_released_client_goes_on_with_its_keys() {
     in_network_namespace(name, || {
         let address = add_remote_address();
         for release in Release::built_from_level(USERS_LEVEL) {
-            check_with_client(release, &open(release, address), &release.program());
+            check_opened(release, address, &release.program());
         }
     });
 }
 
-fn open(release: Release, address: IpAddr) -> Cluster {
+fn check_opened(release: Release, address: IpAddr, client: &Path) {
     let mut cluster = Cluster::new(Store::from_release(release, "secure"), address);
-    for data in ["data-1", "data-2", "data-3"] {
+    match release.level() {
+        ..SIGN_IN_LEVEL => cluster.start(&["--data", "data-1"]),
+        _ => cluster.serve(&["--config", "with-issuer.toml"]),
+    }
+    for data in ["data-2", "data-3"] {
         cluster.start(&["--data", data]);
     }
-    cluster
+    check_with_client(release, &cluster, client);
+    if release.level() >= SIGN_IN_LEVEL {
+        let admin = cluster.user(client, "admin");
+        admin.succeeds("release rig --zone lab --owner ann");
+        check_new_sign_in(&cluster, client);
+    }
+}
+
+/// The job signs in again by the stored rule, and finds that its waiting booking has begun.
+fn check_new_sign_in(cluster: &Cluster, client: &Path) {
+    let mut verify = cluster.command_at_url(client);
+    verify.env("TENURE_ID_TOKEN", cluster.store().secret("tokens", "id"));
+    let output = verify
+        .args(["verify", "rig", "--zone", "lab", "--owner", "web"])
+        .output();
+    let output = output.expect("it runs");
+    assert!(output.status.success(), "{output:?}");
+}
+
+fn check_keys_of_level_6(cluster: &Cluster, client: &Path) {
+    let user = |key| cluster.user(client, key);
+    for (key, reason) in [
+        ("expired", "API key expired"),
+        ("withdrawn", "unknown API key"),
+        ("expired sign-in", "sign-in expired"),
+        ("untrusted sign-in", "trust rule was removed"),
+    ] {
+        user(key).assert_refused("ls", reason);
+    }
+    for key in ["extended", "applied"] {
+        user(key).succeeds("lock guest/1 -- true");
+    }
+    user("sign-in").succeeds("renew bench --zone lab --owner web");
+    user("sign-in").assert_refused("acquire other", "forbidden");
+    assert!(user("sign-in").succeeds("whoami").contains("jobs+web"));
 }
 
 /// Checks everything that `make_secure.py` wrote, with this program as the client.
@@ -69,6 +112,10 @@ fn check_with_client(release: Release, cluster: &Cluster, client: &Path) {
     for (command, old) in store.recorded_views() {
         let new = user("admin").rows(command);
         assert_includes(command, old, &new);
+    }
+    if release.level() >= SIGN_IN_LEVEL {
+        cluster.assert_matches_export(client);
+        check_keys_of_level_6(cluster, client);
     }
     for key in ["removed", "replaced"] {
         user(key).assert_refused("ls", "unauthenticated");

@@ -6,7 +6,7 @@ use crate::fixtures::{Server, Store};
 use serde_json::{Value, json};
 use tenure_tests::http::Response;
 use tenure_tests::loopback::private_address;
-use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL};
+use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL, SIGN_IN_LEVEL};
 
 const HOUR_S: u64 = 3_600;
 const DAY_MS: u64 = 86_400_000;
@@ -35,6 +35,12 @@ impl Site {
         let stored = self.store.recorded_exchange(claim);
         let expected = json!({"ticket": stored["answer"]["ticket"]});
         assert_answer(202, &expected, &self.server.replay(stored));
+    }
+
+    #[track_caller]
+    fn assert_owner(&self, lock: &str, owner: &str) {
+        let verdict = self.post(&format!("/v1/locks/{lock}:verify?owner={owner}"));
+        assert_answer(200, &json!({"held": true}), &verdict);
     }
 
     fn stored_grant(&self, claim: &str) -> &Value {
@@ -77,8 +83,7 @@ fn a_booking_passes_from_its_owner_to_the_one_who_waits() {
         let released = site.server.request("DELETE", of_ann, &[]);
         assert_answer(200, &json!({"already": false}), &released);
         site.assert_granted("waits with an owner", "staging/1");
-        let verdict = site.post("/v1/locks/staging/1:verify?owner=bob");
-        assert_answer(200, &json!({"held": true}), &verdict);
+        site.assert_owner("staging/1", "bob");
     });
 }
 
@@ -199,5 +204,67 @@ fn a_zone_continues_the_fences_of_a_removed_one_and_refuses_its_tokens() {
         assert!(new["fence"].as_u64() > old["fence"].as_u64(), "{new}");
         let token = [("Lock-Token", old["token"].as_str().expect("it is a grant"))];
         assert_eq!(site.server.request("DELETE", till, &token).status, 403);
+    });
+}
+
+#[test]
+fn waiting_bookings_begin_in_order_without_their_clients() {
+    with_stored_state(SIGN_IN_LEVEL, |site| {
+        let cancel = |owner: &str| {
+            let target = format!("/v1/bookings?lock=rig&owner={owner}");
+            site.server.request("DELETE", &target, &[])
+        };
+        let ended = |cancelled, released| json!({"cancelled": cancelled, "released": released});
+        assert_answer(200, &ended(false, false), &cancel("carol"));
+        assert_answer(200, &ended(true, false), &cancel("eve"));
+        site.release(site.stored_grant("has the rig"));
+        site.assert_owner("rig", "bob");
+        assert_answer(200, &ended(false, true), &cancel("bob"));
+        let renewed = site.server.request("PATCH", "/v1/locks/rig?owner=dan", &[]);
+        assert_answer(200, &json!({"ttl_ms": 3 * DAY_MS}), &renewed);
+    });
+}
+
+#[test]
+fn claims_for_a_pool_get_only_matching_devices_that_join_it_later() {
+    with_stored_state(SIGN_IN_LEVEL, |site| {
+        let label = |lock: &str, labels: &str| {
+            let labelled = site.post(&format!("/v1/locks/{lock}:label?set=kind=watch,{labels}"));
+            assert_eq!(labelled.status, 200, "{labelled:?}");
+        };
+        label("watch/2", "os=9");
+        label("watch/3", "os=14,loaner=yes");
+        site.assert_waits("waits for a new watch");
+        label("watch/4", "os=13");
+        site.assert_granted("waits for a new watch", "watch/4");
+        label("watch/5", "os=15");
+        site.assert_owner("watch/5", "bob");
+    });
+}
+
+#[test]
+fn a_claim_that_requires_a_limit_and_an_item_with_many_pairs_go_on() {
+    with_stored_state(SIGN_IN_LEVEL, |site| {
+        let claim = "requires a limit";
+        site.assert_waits(claim);
+        site.release(site.stored_grant("has the licence"));
+        let granted = site.server.replay(site.store.recorded_exchange(claim));
+        assert_eq!(granted.status, 200, "{granted:?}");
+        let taken = site.post("/v1/queues/wide:take?selector=f%3D6");
+        assert!(
+            taken.status == 200 && taken.body.contains("six pairs"),
+            "{taken:?}"
+        );
+    });
+}
+
+#[test]
+fn a_removed_key_stays_withdrawn_and_the_tunnel_stays_off() {
+    with_stored_state(SIGN_IN_LEVEL, |site| {
+        let added = site.store.recorded_exchange("key to remove");
+        let refused = site.server.replay(added);
+        assert!(refused.body.contains("was withdrawn"), "{refused:?}");
+        let config = site.server.request("GET", "/v1/config", &[]);
+        assert_answer(200, &json!({"tunnel": false}), &config);
     });
 }

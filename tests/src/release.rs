@@ -2,6 +2,7 @@
 
 use crate::binary::{tenure, tests};
 use crate::skip::can_run;
+use std::ops::Range;
 use std::path::PathBuf;
 
 /// The level of the first release with TLS, users and backups.
@@ -12,6 +13,8 @@ pub const GROUPS_LEVEL: u8 = 3;
 pub const SHARING_LEVEL: u8 = 4;
 /// The level of the first release with counts, long leases and the removal of zones.
 pub const COUNTS_LEVEL: u8 = 5;
+/// The level of the first release with sign-in, waiting bookings, `apply` and the tunnel.
+pub const SIGN_IN_LEVEL: u8 = 6;
 
 /// A released version.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -80,16 +83,29 @@ impl Release {
         releases
     }
 
-    /// The one of [`Release::built`] with this level, for a test of what it lacks. `None` if
-    /// `TENURE_SKIP` has `releases`.
+    /// Those of [`Release::built`] with these levels, for a test of what they lack.
     ///
     /// # Panics
     ///
     /// As that function, or it has only other releases, so the test would check nothing.
+    pub fn built_in_levels(levels: Range<u8>) -> Vec<Self> {
+        let mut releases = Self::built_from_level(levels.start);
+        let is_skipped = releases.is_empty();
+        releases.retain(|release| levels.contains(&release.level));
+        assert!(
+            is_skipped || !releases.is_empty(),
+            "set TENURE_RELEASES=all"
+        );
+        releases
+    }
+
+    /// The one of [`Release::built`] with this level. `None` if `TENURE_SKIP` has `releases`.
+    ///
+    /// # Panics
+    ///
+    /// As [`Release::built_in_levels`].
     pub fn built_at_level(level: u8) -> Option<Self> {
-        let release = *Self::built_from_level(level).first()?;
-        assert_eq!(release.level, level, "set TENURE_RELEASES=all");
-        Some(release)
+        Self::built_in_levels(level..level + 1).pop()
     }
 
     /// The abbreviated commit, which names the release.

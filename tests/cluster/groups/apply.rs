@@ -4,7 +4,7 @@ use super::moves::run_under_lock;
 use super::*;
 use std::fs;
 use tenure_tests::binary::read_page;
-use tenure_tests::release::GROUPS_LEVEL;
+use tenure_tests::release::{GROUPS_LEVEL, SIGN_IN_LEVEL};
 
 mod files;
 mod gate;
@@ -294,11 +294,9 @@ fn zones_and_limits_in_use_go_only_by_name() {
 }
 
 #[test]
+#[ignore = "needs TENURE_RELEASES=all"]
 fn nothing_changes_until_all_groups_have_level_6() {
-    for release in Release::built_from_level(GROUPS_LEVEL)
-        .into_iter()
-        .filter(|it| it.level() < 6)
-    {
+    for release in Release::built_in_levels(GROUPS_LEVEL..SIGN_IN_LEVEL) {
         let mut groups = Groups::home_on(Machines::Loopback(Vec::new()), &release.program(), &[]);
         groups.add_group("perth", 1);
         groups.operate(HOME, "zone shop group=perth");
@@ -312,6 +310,30 @@ fn nothing_changes_until_all_groups_have_level_6() {
             groups.wait_for_latest_level(server);
         }
         assert_eq!(groups.apply("[zones.new]", "").0, "+ zone new\napplied\n");
+    }
+}
+
+#[test]
+fn both_programs_apply_files_at_each_step_of_a_later_upgrade() {
+    for release in Release::built_from_level(SIGN_IN_LEVEL) {
+        let released = release.program();
+        let mut groups = Groups::home_on(Machines::Loopback(Vec::new()), &released, &[]);
+        groups.add_group("perth", 1);
+        groups.operate(HOME, "zone shop group=perth");
+        wait_until("it has started", || groups.state_of("perth") == "started");
+        for upgraded in [None, Some(HOME), Some(1)] {
+            if let Some(server) = upgraded {
+                groups.upgrade(server);
+                groups.wait_for_latest_level(server);
+            }
+            for (program, max) in [(tenure(), 2), (released.as_path(), 3)] {
+                let file = format!("[zones.shop.limits]\nci = {{ group = 'repo', max = {max} }}");
+                let mut apply = groups.command(program, HOME, &groups.apply_line(&file, ""));
+                let output = apply.output().expect("it runs");
+                assert!(text(&output.stdout).ends_with("applied\n"), "{output:?}");
+                assert_eq!(groups.apply(&file, "").0, NO_CHANGES);
+            }
+        }
     }
 }
 

@@ -1,8 +1,8 @@
-//! Servers that keep the level of the previous release.
+//! Servers that keep the level of an earlier release.
 
 use super::moves::run_under_lock;
 use super::*;
-use tenure_tests::release::COUNTS_LEVEL;
+use tenure_tests::release::{COUNTS_LEVEL, SIGN_IN_LEVEL};
 
 impl Groups {
     pub(super) fn add_permissions(&self, count: usize) {
@@ -44,8 +44,8 @@ impl Groups {
     }
 }
 
-/// Each either works without a trace that the previous release cannot read, or is refused.
-fn offer_each_new_feature(groups: &Groups) {
+/// They must leave no trace that version 0.4 cannot read.
+fn use_features_that_need_no_level_6(groups: &Groups) {
     for words in [
         "user add gone",
         "user rm gone",
@@ -65,34 +65,71 @@ fn offer_each_new_feature(groups: &Groups) {
     ] {
         groups.operate(HOME, words);
     }
-    let key = groups.first_key();
-    let id = key["hash"].as_str().expect("it is text");
+}
+
+/// The commands that need level 6, in an order in which all succeed.
+fn commands_of_level_6(groups: &Groups) -> Vec<String> {
+    let key = groups.operate(HOME, "user add qa").0;
     let file = groups.folder.path().join("apply.toml");
-    std::fs::write(&file, "[zones.shop]\n").expect("there is room");
-    for words in [
+    std::fs::write(&file, "[zones.shop]\nlocks = 500\n").expect("there is room");
+    let commands = [
         "config set tunnel=on",
         "user trust qa --issuer https://login.example --audience a --claim sub=b --name sub",
-        &format!("user extend-key {id}"),
-        &format!("user rm-key {id}"),
+        &format!("user extend-key {}", key.trim()),
+        &format!("user rm-key {}", key.trim()),
         "acquire dev/1 --owner bob --ttl 1h --when-free",
         "cancel dev/1 --owner bob",
-        "acquire dev/1 --wait 2d",
+        "acquire dev/1 --owner carol --ttl 1h --when-free",
+        "acquire free --wait 2d",
         "acquire --limits repo=web --require-limit ci",
         "export",
         &format!("apply {}", file.display()),
-    ] {
-        groups.assert_refused_with(words, "upgrade");
-    }
-    let new_key = groups.folder.path().join("new.key");
-    let rotate = format!("token-key --rotate {}", new_key.display());
-    groups.assert_refused_with(&rotate, "repeat this command");
+    ];
+    commands.map(str::to_owned).into()
 }
 
 #[test]
 fn all_servers_of_all_groups_try_this_version_and_roll_back() {
+    let Some(release) = Release::built_at_level(SIGN_IN_LEVEL) else {
+        return;
+    };
+    let mut exported = String::new();
+    let groups = try_and_roll_back(release, "6", |groups| {
+        for words in commands_of_level_6(groups) {
+            groups.operate(HOME, &words);
+        }
+        exported = groups.operate(HOME, "export").0;
+    });
+    let file = groups.folder.path().join("exported.toml");
+    std::fs::write(&file, exported).expect("there is room");
+    let apply = format!("apply {} --prune", file.display());
+    assert_eq!(groups.operate(HOME, &apply).0, "no changes\n");
+    groups.operate(HOME, "release dev/1 --owner ann");
+    groups.operate(HOME, "verify dev/1 --owner carol");
+}
+
+#[test]
+#[ignore = "needs TENURE_RELEASES=all"]
+fn all_servers_of_all_groups_try_this_version_and_roll_back_to_version_0_4() {
     let Some(release) = Release::built_at_level(COUNTS_LEVEL) else {
         return;
     };
+    try_and_roll_back(release, "5", |groups| {
+        for words in commands_of_level_6(groups) {
+            groups.assert_refused_with(&words, "upgrade");
+        }
+        let new_key = groups.folder.path().join("new.key");
+        let rotate = format!("token-key --rotate {}", new_key.display());
+        groups.assert_refused_with(&rotate, "repeat this command");
+    });
+}
+
+/// Follows the manual. Returns the groups, which run the release again.
+fn try_and_roll_back(
+    release: Release,
+    max_level: &'static str,
+    during_trial: impl FnOnce(&Groups),
+) -> Groups {
     let mut groups = Groups::home_on(
         Machines::Loopback(Vec::new()),
         &release.program(),
@@ -102,17 +139,17 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
     groups.operate(HOME, "zone shop locks=1000");
     let key = groups.operate(HOME, "user add ci --admin").0;
     let holder = run_under_lock(&groups, tenure(), "old", key.trim());
-    groups.max_level = "5";
+    groups.max_level = max_level;
     (0..3).for_each(|server| groups.upgrade(server));
     groups.program = tenure().to_owned();
     let perth = groups.add_group("perth", 1).start;
     groups.operate(HOME, "zone lab group=perth");
     groups.wait_until_ready(perth);
-    offer_each_new_feature(&groups);
-    assert!(
-        text(&groups.try_operate(HOME, "doctor").stdout)
-            .contains("level 5, until TENURE_MAX_LEVEL")
-    );
+    use_features_that_need_no_level_6(&groups);
+    during_trial(&groups);
+    let report = text(&groups.try_operate(HOME, "doctor").stdout);
+    let held = format!("level {max_level}, until TENURE_MAX_LEVEL");
+    assert!(report.contains(&held), "{report}");
     groups.program = release.program();
     groups.assert_backup_is_readable(HOME);
     groups.assert_backup_is_readable(perth);
@@ -130,6 +167,7 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
     );
     groups.assert_refused_with("acquire a --zone lab --try", "held");
     groups.assert_lock_was_kept(holder);
+    groups
 }
 
 #[test]

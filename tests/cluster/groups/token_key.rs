@@ -143,6 +143,7 @@ fn a_rotation_begins_only_if_all_servers_can_take_part() {
 }
 
 #[test]
+#[ignore = "needs TENURE_RELEASES=all"]
 fn a_server_before_version_0_5_is_too_old_for_a_rotation() {
     if let Some(release) = Release::built_at_level(COUNTS_LEVEL) {
         let groups = Groups::home_on(Machines::Loopback(Vec::new()), &release.program(), &[]);

@@ -2,15 +2,17 @@
 
 import asyncio
 import os
+from pathlib import Path
 
 from api import Json, until
 from scene import LONG, Scene, refused, safe
 
 from .leases import DAY
-from .rules import case, http_only, needs, not_for, plain_only
+from .rules import case, http_only, needs, not_for, plain_only, with_earlier_release
 
 # The last release whose waits last at most a day.
 WITH_SHORT_WAITS = "3d428976"
+LAST_RELEASE = (Path(__file__).parents[2] / "released/releases.txt").read_text().split()[-2]
 
 
 async def tickets(s: Scene, count: int) -> list[Json]:
@@ -135,6 +137,7 @@ async def one_ticket_lasts_for_a_wait_of_up_to_30_days(s: Scene) -> None:
     assert [round(it["wait_remaining_ms"] / DAY) for it in await wait_for_days(s)] == [29, 30]
 
 
+@with_earlier_release
 @http_only
 @needs("releases")
 @plain_only
@@ -145,3 +148,17 @@ async def older_servers_serve_waits_of_days_and_refuse_bookings(s: Scene) -> Non
     assert "version 0.5" in error.detail and not await s.holders(), error
     await s.cluster.upgrade(0)  # it refuses a long wait with another code
     await wait_for_days(s)
+
+
+@http_only
+@needs("releases")
+@plain_only
+async def a_booking_at_a_server_of_the_last_release_begins_after_the_upgrade(s: Scene) -> None:
+    await s.own_cluster(program=f"{os.environ['TENURE_RELEASED']}/tenure-{LAST_RELEASE}")
+    client = await s.client()
+    terms = {"name": s.name, "ttl_ms": DAY}
+    assert (await client.send("book", owner="ann", **terms)).ok["lock"] == s.name
+    assert (await client.send("book", owner="bob", **terms)).ok["position"] == 1
+    await s.cluster.upgrade(0)
+    assert (await client.send("cancel_booking", name=s.name, owner="ann")).ok["ended"]
+    await s.sees(lambda view: [it.get("owner") for it in view["holders"]] == ["bob"])

@@ -23,7 +23,7 @@ from tunnel_client import (
 )
 
 from .one_url import client_at, hide_members
-from .rules import heavy, lengthy, native_only, needs
+from .rules import heavy, lengthy, native_only, needs, with_earlier_release
 from .settings import unknown_key
 
 TURN_ON = "config set tunnel=on"
@@ -137,6 +137,7 @@ async def a_tunnel_that_is_turned_off_closes_and_stays_off(s: Scene) -> None:
 
 @lengthy
 @heavy
+@with_earlier_release
 @needs("nginx", "releases")
 @native_only
 async def a_tunnel_is_off_after_an_upgrade(s: Scene) -> None:
