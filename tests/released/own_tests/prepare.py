@@ -32,17 +32,29 @@ FROM_RELEASE = (
     PYTHON_TESTS,
     JAVA_TESTS,
 )
-# Of the releases that have it. The tests run the steps of the README.
-FROM_RELEASED_ACTION = (f"{ACTION}/README.md", f"{ACTION}/test")
+# Of the releases that have them. The tests of the Action run the steps of its README.
+FROM_LATER_RELEASES = (
+    f"{ACTION}/README.md",
+    f"{ACTION}/test",
+    "adapters/clients/go/tenuretest/server_test.go",
+)
 NOT_FROM_RELEASE = ("adapters/clients/go/export_test.go", "tests/conformance/requirements.txt")
+INTERNAL_PYTHON_TESTS = (
+    "core",
+    "failover",
+    "learned",
+    "proxies",
+    "quickest",
+    "renewals",
+    "routes",
+    "settings",
+    "turns",
+)
 ONLY_ABOUT_INTERNALS = (
     "adapters/clients/go/internal/**/*_test.go",
     "adapters/clients/java/src/test/java/tenure/internal",
-    JAVA_TESTS.replace("*", "Zone"),
-    *(
-        PYTHON_TESTS.replace("*", name)
-        for name in ("core", "failover", "learned", "routes", "settings")
-    ),
+    *(JAVA_TESTS.replace("*", name) for name in ("Pace", "TestServer", "Zone")),
+    *(PYTHON_TESTS.replace("*", name) for name in INTERNAL_PYTHON_TESTS),
 )
 NO_CHECKSTYLE_RULES = '<module name="Checker"/>\n'
 
@@ -147,8 +159,8 @@ def write_mixed(released: Path, tree: Path) -> None:
     for name in git("ls-files", "-zco", "--exclude-standard").decode().split("\0"):
         if (ROOT / name).is_file():
             copy(ROOT / name, tree / name)
-    of_action = FROM_RELEASED_ACTION if (released / ACTION).exists() else ()
-    for pattern in FROM_RELEASE + of_action:
+    present = tuple(name for name in FROM_LATER_RELEASES if (released / name).exists())
+    for pattern in FROM_RELEASE + present:
         for path in list(tree.glob(pattern)):
             remove(path)
         paths = list(released.glob(pattern))
