@@ -4,12 +4,15 @@ use crate::source;
 
 /// The tests in these folders run only by name.
 const LONG_TESTS: [&str; 3] = ["tests/cluster/", "tests/refusals/", "tests/released/"];
-/// The helpers in `tests/src` by which a test asks for more.
-const REQUIREMENTS: [&str; 4] = [
+/// The helpers in `tests/src` by which a test asks for more, and the calls that need further accounts or
+/// a special file system.
+const REQUIREMENTS: [&str; 6] = [
     "can_run",
     "in_network_namespace",
     "with_small_disks",
     "Release::built",
+    "chown(",
+    "setxattr(",
 ];
 /// Programs that Debian does not always have, or that need a privilege.
 const OPTIONAL_PROGRAMS: [&str; 9] = [

@@ -304,10 +304,14 @@ fn an_operator_reads_changes_and_reads_again() {
     );
     let user = Command::new("id").arg("-un").output();
     let user = String::from_utf8(user.expect("it runs").stdout).expect("it is text");
-    assert!(
-        lines[1].contains(&format!("{}@", user.trim_end())),
-        "{history}"
-    );
+    // An account from a directory service is shown by its number.
+    let accounts = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    let local = |line: &str| line.split(':').next() == Some(user.trim_end());
+    let by = match accounts.lines().any(local) {
+        true => format!("{}@", user.trim_end()),
+        false => format!("uid {}@", rustix::process::getuid()),
+    };
+    assert!(lines[1].contains(&by), "{history}");
     let config = service.run_ok(&["config", "show", "-o", "json"]);
     let config: serde_json::Value = serde_json::from_str(&config).expect("it is JSON");
     assert_eq!(config["members"][0]["location"], "au.perth");

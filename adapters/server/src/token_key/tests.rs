@@ -1,9 +1,13 @@
+#[path = "../../../../tests/src/skip.rs"]
+#[expect(unreachable_pub, reason = "the file belongs to a library")]
+mod skip;
+
 use super::{
     KeyParseError, RotationStep, TokenKeyError, generate, load, parse, read, to_file_text,
 };
 use crate::settings::TokenKeyLocation;
 use rustix::fs::{XattrFlags, getxattr, setxattr};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
 use std::process::Command;
@@ -210,16 +214,19 @@ fn a_rotation_goes_step_by_step_and_leaves_the_file_to_its_readers() {
 
 /// A server that may read the file only by its access control list must be able to start again.
 #[test]
+#[ignore = "needs a file system with access control lists"]
 fn a_rotation_keeps_the_access_control_list() {
     let folder = tempfile::tempdir().expect("there is room");
     let path = folder.path().join("token.key");
     generate(&path).expect("there is room");
+    // A user namespace may have no other account.
+    let account = path.metadata().expect("it is there").uid();
     // Version 2, then the tag, the rights and the account of each entry:
-    // `user::rw-,user:4242:r--,group::---,mask::r--,other::---`.
+    // `user::rw-,user:ACCOUNT:r--,group::---,mask::r--,other::---`.
     const NO_ID: u32 = u32::MAX;
     let entries = [
         (0x01_u16, 6_u16, NO_ID),
-        (0x02, 4, 4242),
+        (0x02, 4, account),
         (0x04, 0, NO_ID),
         (0x10, 4, NO_ID),
         (0x20, 0, NO_ID),
@@ -231,7 +238,10 @@ fn a_rotation_keeps_the_access_control_list() {
         list.extend(id.to_le_bytes());
     }
     const ACL: &str = "system.posix_acl_access";
-    setxattr(&path, ACL, &list, XattrFlags::empty()).expect("the file system knows such lists");
+    let set_list = || setxattr(&path, ACL, &list, XattrFlags::empty()).is_ok();
+    if !skip::can_run("acl", set_list) {
+        return;
+    }
     RotationStep::Add.apply(&path).expect("there is one key");
     let mut stored = [0_u8; 64];
     let bytes = getxattr(&path, ACL, &mut stored).expect("there is a list");
