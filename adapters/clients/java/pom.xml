@@ -5,7 +5,7 @@
 
   <groupId>tenure</groupId>
   <artifactId>tenure-client</artifactId>
-  <version>0.5.0</version>
+  <version>0.6.0</version>
   <name>Tenure client</name>
   <description>Locks, limits, work queues and elections of Tenure, for Java and Kotlin</description>
   <licenses>

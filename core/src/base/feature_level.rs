@@ -20,8 +20,10 @@ impl Level {
     pub const VERSION_0_4: Self = Self(5);
     /// The rules of version 0.5.
     pub const VERSION_0_5: Self = Self(6);
+    /// The rules of version 0.6.
+    pub const VERSION_0_6: Self = Self(7);
     /// The newest level that this program knows. A new cluster begins with it.
-    pub const LATEST: Self = Self::VERSION_0_5;
+    pub const LATEST: Self = Self::VERSION_0_6;
 
     /// The level with this number, if this program knows it.
     pub const fn new(number: u16) -> Option<Self> {

@@ -266,7 +266,7 @@ pub(crate) const SHARES: u8 = 16;
 
 /// The level of the rules, mostly that of new clusters.
 pub(crate) fn level() -> impl Strategy<Value = Level> {
-    prop_oneof![1 => Just(Level::FIRST), 1 => Just(Level::IN_TIME), 1 => Just(Level::SENDER_TIME), 1 => Just(Level::VERSION_0_3), 1 => Just(Level::VERSION_0_4), 3 => Just(Level::LATEST)]
+    prop_oneof![1 => Just(Level::FIRST), 1 => Just(Level::IN_TIME), 1 => Just(Level::SENDER_TIME), 1 => Just(Level::VERSION_0_3), 1 => Just(Level::VERSION_0_4), 1 => Just(Level::VERSION_0_5), 3 => Just(Level::LATEST)]
 }
 
 /// A history, which begins with a crowd.

@@ -112,7 +112,7 @@ pub(crate) struct ServeArgs {
     #[arg(long, value_name = "ID", requires = "dev", conflicts_with_all = NOT_DEV)]
     pub(crate) member: Option<u16>,
     // The configuration file has no such field, since the previous version would refuse it after a rollback.
-    /// Keep the cluster at this level, so that an upgrade can be rolled back. Version 0.4 has level 5.
+    /// Keep the cluster at this level, so that an upgrade can be rolled back. Version 0.5 has level 6.
     #[arg(long, value_name = "LEVEL", env = super::env_var_unless_empty("TENURE_MAX_LEVEL"), value_parser = parse_max_level, hide_short_help = true)]
     pub(crate) max_level: Option<Level>,
     /// How often the files of certificates and of the token key are read [default: 10s]
@@ -139,7 +139,7 @@ fn parse_max_level(text: &str) -> Result<Level, &'static str> {
     let level = trim_pasted_value(text).parse().ok().and_then(Level::new);
     level
         .filter(|it| *it >= Level::VERSION_0_4)
-        .ok_or("expected 5, the level of version 0.4, or 6")
+        .ok_or("expected 5, 6 or 7: the level of version 0.4, 0.5 or 0.6")
 }
 
 #[cfg(test)]

@@ -25,7 +25,9 @@ use alloc::vec::Vec;
 /// The version of the content, its first two bytes. What a release wrote can still be read. Any change
 /// of the format gets a new version, and so does each level: an older `tenure snapshot save`
 /// keeps a backup of an unknown version, but takes an unknown level for damage.
-pub(super) const VERSION: u16 = 16;
+pub(super) const VERSION: u16 = 17;
+/// The version with claims for pools, and waiting bookings. A cluster at the sixth level writes it.
+const VERSION_WITH_POOLS: u16 = 16;
 /// The version with the counts of claims, and recent refusals. A cluster at the fifth level writes it.
 const VERSION_WITH_COUNTS: u16 = 15;
 /// The version with owners, rates, and the taints of waiting claims. A cluster at the fourth level writes it.
@@ -51,8 +53,10 @@ const RECHECK: u8 = 4;
 pub(super) fn format_version(machine: &Machine) -> u16 {
     if machine.level == Level::FIRST {
         VERSION_OF_FIRST_LEVEL
-    } else if machine.level >= Level::VERSION_0_5 {
+    } else if machine.level >= Level::VERSION_0_6 {
         VERSION
+    } else if machine.level == Level::VERSION_0_5 {
+        VERSION_WITH_POOLS
     } else if machine.level == Level::VERSION_0_4 {
         VERSION_WITH_COUNTS
     } else if machine.level == Level::VERSION_0_3 {
@@ -218,7 +222,8 @@ fn read_cluster_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
     }
     let number = from.u16()?;
     let expected = match from.version {
-        VERSION => Level::VERSION_0_5,
+        VERSION => Level::VERSION_0_6,
+        VERSION_WITH_POOLS => Level::VERSION_0_5,
         VERSION_WITH_COUNTS => Level::VERSION_0_4,
         VERSION_WITH_OWNERS => Level::VERSION_0_3,
         VERSION_WITH_TIME_OF_DAY => Level::SENDER_TIME,

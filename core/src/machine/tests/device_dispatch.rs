@@ -60,8 +60,12 @@ pub(super) fn rule(user: &str, locks: &str, max_locks: u32) -> Rule {
 impl World {
     /// A cluster with these phones, whose user may take the locks of the patterns.
     pub(super) fn with_phones(names: &[&str], patterns: &[&str]) -> Self {
+        Self::with_phones_at(Level::LATEST, names, patterns)
+    }
+
+    pub(super) fn with_phones_at(level: Level, names: &[&str], patterns: &[&str]) -> Self {
         let mut world = config::world();
-        world.lead(Fence::new(1 << 20), Level::LATEST);
+        world.lead(Fence::new(1 << 20), level);
         for pattern in patterns {
             world.configure(Change::Allow(rule("a*", pattern, 0)));
         }

@@ -11,7 +11,7 @@ use alloc::string::String;
 
 /// A machine with each new kind of record and of unfinished work, and the commands that led to it.
 fn world_and_commands() -> (World, String) {
-    let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+    let mut world = World::with_phones_at(Level::VERSION_0_5, &["d/1", "d/2"], &["*"]);
     world.configure(api_key(3_600_000));
     world.granted(RetryIdentity::None, any_phones(&["d/1", "d/2"], 2));
     world.machine.limits.expiry_batch = 1;

@@ -318,11 +318,11 @@ fn a_snapshot_of_another_version_or_slot_is_refused() {
     let written = WrittenSnapshot::from_machine(&mut one_of_each());
     let bytes = written.bytes();
     let mut other = bytes.clone();
-    for version in [9, 17] {
+    for version in [9, 18] {
         other[0] = version;
         let refused = RestoreError::Version {
             found: version.into(),
-            expected: 16,
+            expected: 17,
         };
         assert_eq!(restore_forged(&other), Some(refused));
     }
