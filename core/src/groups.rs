@@ -11,6 +11,7 @@
 //! | `supersession` | all groups | finds out that this group was replaced or forgotten |
 //! | `mover` | home, the source | begins, offers, ends and cancels a move |
 //! | `founder` | a new server | copies the zones of a move |
+//! | `restore_conflicts` | a server that restores a backup | refuses a second cluster |
 //! | `restore_choice` | a server that restores a backup | chooses the kind of restore |
 //! | `restorer` | a server that restores a backup | asks the other groups |
 //! | `zone_removal` | home | asks all groups whether a zone is empty |
@@ -46,6 +47,7 @@ mod mover;
 mod own_node;
 mod responder;
 mod restore_choice;
+mod restore_conflicts;
 mod restorer;
 mod stopped;
 mod supersession;
@@ -63,6 +65,7 @@ pub use mover::{cancel_move, check_founders};
 pub use own_node::try_change;
 pub use responder::answer;
 pub use restore_choice::{RestoreAttempt, RestoreRefusal};
+pub use restore_conflicts::{HostAnswer, HostCheck, HostVerdict};
 pub use stopped::{StoppedGroup, require_stopped};
 pub use supersession::{Superseded, check_standing};
 pub use sync::{CopyAudience, copy_to_groups};

@@ -15,7 +15,7 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Mutex;
 use std::time::Duration;
-use tenure_core::base::ids::TraceId;
+use tenure_core::base::ids::{ClusterId, TraceId};
 use tenure_rt::lock;
 use tenure_rt::net::{Dialer, Ingress, Stream};
 use tenure_rt::spawn;
@@ -26,6 +26,8 @@ pub mod url;
 
 /// The type of a backup, and of the messages between groups.
 pub(crate) const BINARY: &str = "application/octet-stream";
+/// The header in the answers of a server that restores a backup. It names the backup's cluster.
+pub(crate) const RESTORING: &str = "tenure-restoring";
 /// The maximum size of an answer. The largest one is a page of the history, with long names that
 /// consist of escapes.
 const ANSWER_BYTES_MAX: usize = 16 << 20;
@@ -203,14 +205,8 @@ pub async fn send_to_address(
     (address, host): (SocketAddr, &str),
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let stream = dialer.connect(address).await?;
-    Connection {
-        stream,
-        host,
-        prefix: "",
-    }
-    .fetch_json(request)
-    .await
+    let answer = Download::start_at(dialer, address, host, request).await?;
+    Ok((answer.status(), answer.read_json().await?))
 }
 
 /// Connects to the first address that can be reached. A name may also have addresses that are gone,
@@ -326,6 +322,21 @@ impl Download {
             .await
     }
 
+    /// Like [`Download::start`], at one address of the name `host`.
+    ///
+    /// # Errors
+    ///
+    /// No server answers, or the answer is not HTTP.
+    pub async fn start_at(
+        dialer: &Dialer,
+        address: SocketAddr,
+        host: &str,
+        request: &HttpRequest<'_>,
+    ) -> io::Result<Self> {
+        let stream = dialer.connect(address).await?;
+        Self::start_on_stream(stream, request.build_form_request(host)?).await
+    }
+
     pub(crate) async fn start_on_stream(
         stream: Stream,
         request: Request<Full<Bytes>>,
@@ -342,6 +353,11 @@ impl Download {
     /// The status of the answer.
     pub fn status(&self) -> u16 {
         self.0.status().as_u16()
+    }
+
+    /// The cluster whose backup the server is restoring, if it is not ready for that reason.
+    pub fn restored_cluster(&self) -> Option<ClusterId> {
+        ClusterId::from_hex(self.0.headers().get(RESTORING)?.to_str().ok()?)
     }
 
     /// The number of bytes that are still to come, if the server has announced it.

@@ -78,6 +78,8 @@ pub(crate) struct AppState {
     pub(crate) genesis: Bytes,
     /// The address of this server for its peers.
     pub(crate) peer: String,
+    /// The HTTP addresses of the other `hosts` in its file.
+    pub(crate) other_hosts: Vec<String>,
     /// Connects to other servers.
     pub(crate) dialer: Dialer,
     /// Connects to other groups for this server itself.

@@ -34,6 +34,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use tenure_core::base::ids::ClusterId;
 use tenure_core::groups::{self, Superseded};
 use tenure_history::History;
 use tenure_host::metrics::{ConnectionRefusal, RefusedConnections};
@@ -105,6 +106,8 @@ pub struct HttpServerConfig {
     pub tunnels: Option<TunnelSender>,
     /// The address of this server for its peers.
     pub peer: String,
+    /// The HTTP addresses of the other `hosts` in its file.
+    pub other_hosts: Vec<String>,
     /// The data that is derived from the token key.
     pub keyring: SharedKeyring,
     /// Connects to other servers.
@@ -147,6 +150,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         config: served.config,
         genesis: served.genesis,
         peer: served.peer,
+        other_hosts: served.other_hosts,
         group_dialer: GroupDialer::new(served.dialer.clone(), &limit),
         groups: GroupNetwork::new(served.dialer.clone(), |status| tracing::warn!("{status}")),
         dialer: served.dialer,
@@ -269,18 +273,23 @@ async fn answer_plaintext_probe(stream: Stream, router: Router) -> io::Result<()
     served.map_err(io::Error::other)
 }
 
-/// Tells all clients what this server `waits` for before it is ready, and runs forever. While that
-/// text is empty, it does not answer. `/healthz` succeeds in any case. Each connection ends after
-/// one answer, because a server that is ready answers differently.
+/// Tells all clients the `reason` for which this server is not ready, and runs forever. It does not answer
+/// until it has a reason, or `restores` a backup of some cluster. `/healthz` succeeds in any case. Each
+/// connection ends after one answer, because a server that is ready answers differently.
 pub async fn serve_not_ready(
     listener: &Listener,
-    mut waits: watch::Receiver<String>,
+    mut reason: watch::Receiver<String>,
+    mut restores: watch::Receiver<Option<ClusterId>>,
 ) -> Infallible {
-    let begun = async { waits.wait_for(|reason| !reason.is_empty()).await.is_ok() };
-    if !begun.await {
+    let has_begun = select! { biased;
+        changed = restores.wait_for(Option::is_some) => changed.is_ok(),
+        changed = reason.wait_for(|text| !text.is_empty()) => changed.is_ok(),
+    };
+    if !has_begun {
         std::future::pending::<()>().await;
     }
-    let router = Router::Waiting(waits);
+    let restores = *restores.borrow();
+    let router = Router::Waiting { reason, restores };
     let limit = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
     loop {
         let connected = listener.accept_while_starting().await;

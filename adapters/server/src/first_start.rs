@@ -43,6 +43,7 @@ pub(crate) use lone_founder::stop_if_invited_by;
 pub use restore::rehearse_restore;
 
 mod cluster_mismatch;
+mod host_check;
 mod listed_member;
 mod lone_founder;
 mod moved_zones;
@@ -62,6 +63,9 @@ pub(crate) struct BootstrapListeners<'l> {
     pub(crate) dialer: Dialer,
     /// A text that says for which servers this one waits.
     pub(crate) wait_reason: &'l watch::Sender<String>,
+    /// The cluster whose backup this server restores. Unlike a reason to wait, it does not end the start
+    /// for systemd, so that `tenure setup` learns of a refusal.
+    pub(crate) restores: &'l watch::Sender<Option<ClusterId>>,
 }
 
 /// Joins, if the settings say so and there is no data yet. Stores the token key if the answer has it,
@@ -278,7 +282,7 @@ async fn fill_empty_data_dir(
             (FOUNDER, genesis, random_incarnation()?)
         }
         ClusterSource::Restore(how) => {
-            let restore = restore::restore_from_backup(settings, how, lobby.wait_reason);
+            let restore = restore::restore_from_backup(settings, how, &lobby);
             let (genesis, state) = lobby.turn_clients_away_during(restore).await?;
             restored = Some(state);
             (FOUNDER, genesis, random_incarnation()?)

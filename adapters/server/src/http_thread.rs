@@ -7,6 +7,7 @@ use crate::token_key::live_rotation::KeyRotation;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
+use tenure_core::base::ids::ClusterId;
 use tenure_http::{HttpServerConfig, ServeError};
 use tenure_rt::net::Listener;
 use tenure_rt::sync::{oneshot, watch};
@@ -28,7 +29,16 @@ pub(crate) struct HttpListener {
     handshake_mode: watch::Sender<HandshakeMode>,
     serve: oneshot::Sender<HttpTasks>,
     wait_reason: watch::Sender<String>,
+    restores: watch::Sender<Option<ClusterId>>,
     ended: oneshot::Receiver<()>,
+}
+
+/// What the HTTP thread gets from its [`HttpListener`].
+struct ThreadInputs {
+    greeting: watch::Receiver<HandshakeMode>,
+    tasks: oneshot::Receiver<HttpTasks>,
+    reason: watch::Receiver<String>,
+    restored_cluster: watch::Receiver<Option<ClusterId>>,
 }
 
 /// A thread that serves HTTP. The channel carries no message, and closes when the thread ends.
@@ -44,6 +54,7 @@ impl HttpListener {
         let (serve, tasks) = oneshot::channel();
         let (greets, greeting) = watch::channel(None);
         let (waits, reason) = watch::channel(String::new());
+        let (restores, restored_cluster) = watch::channel(None);
         let (end, ended) = oneshot::channel();
         std::thread::Builder::new()
             .name("http".to_owned())
@@ -52,7 +63,13 @@ impl HttpListener {
                     if let Some(folder) = folder {
                         drop(spawn(folder.watch_files()));
                     }
-                    run_http_thread(address, bound_tx, (greeting, tasks), reason).await
+                    let inputs = ThreadInputs {
+                        greeting,
+                        tasks,
+                        reason,
+                        restored_cluster,
+                    };
+                    run_http_thread(address, bound_tx, inputs).await
                 });
                 if let Ok(Err(error)) | Err(error) = served {
                     tracing::error!(%error, "the HTTP server has stopped");
@@ -65,6 +82,7 @@ impl HttpListener {
             handshake_mode: greets,
             serve,
             wait_reason: waits,
+            restores,
             ended,
         })
     }
@@ -79,6 +97,11 @@ impl HttpListener {
     /// empty.
     pub(crate) const fn not_ready_reason_sender(&self) -> &watch::Sender<String> {
         &self.wait_reason
+    }
+
+    /// The cluster whose backup this server restores. Other servers see it until this one is ready.
+    pub(crate) const fn restore_announcer(&self) -> &watch::Sender<Option<ClusterId>> {
+        &self.restores
     }
 
     /// Starts to serve requests, and to follow the file of the token key.
@@ -103,8 +126,7 @@ impl HttpThread {
 async fn run_http_thread(
     address: SocketAddr,
     bound_tx: oneshot::Sender<io::Result<()>>,
-    (mut greeting, tasks): (watch::Receiver<HandshakeMode>, oneshot::Receiver<HttpTasks>),
-    reason: watch::Receiver<String>,
+    mut inputs: ThreadInputs,
 ) -> io::Result<()> {
     let (sent, listener) = match Listener::bind(address).await {
         Ok(listener) => (bound_tx.send(Ok(())), Some(listener)),
@@ -115,14 +137,14 @@ async fn run_http_thread(
     let (Some(listener), Ok(())) = (listener, sent) else {
         return Ok(());
     };
-    let known = greeting.wait_for(Option::is_some).await;
+    let known = inputs.greeting.wait_for(Option::is_some).await;
     let Ok(acceptor) = known.map(|known| known.clone()) else {
         return Ok(());
     };
     let listener = listener.with_tls(acceptor.flatten());
     let served = select! { biased;
-        served = tasks => served,
-        never = tenure_http::serve_not_ready(&listener, reason) => match never {},
+        served = inputs.tasks => served,
+        never = tenure_http::serve_not_ready(&listener, inputs.reason, inputs.restored_cluster) => match never {},
     };
     let Ok((served, rotation)) = served else {
         return Ok(());

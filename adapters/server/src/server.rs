@@ -149,6 +149,7 @@ impl Server {
             connection_limit: for_http,
             tunnels,
             peer: settings.member.peer.clone(),
+            other_hosts: settings.other_hosts.clone(),
             keyring,
             dialer: security.dialer(),
             operator_certs: listening.operator_certs.clone(),
@@ -170,7 +171,8 @@ impl Server {
         let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
-        spawn_member_discovery(settings, &security, finder, &sender, host.status(), is_new);
+        let status = host.status();
+        spawn_member_discovery(settings, config, &security, finder, &sender, status, is_new);
         Ok(Self {
             host,
             sender,
@@ -383,9 +385,10 @@ fn build_metrics(sender: &NodeSender, certs: &OperatorCerts) -> (Registry, Metri
 }
 
 /// Looks for the members at the addresses of `[join]` or `hosts` while this server knows no leader. A server that
-/// has run before also asks there for a cluster that replaces its own.
+/// has run before, or has restored a backup, also asks there for another cluster.
 fn spawn_member_discovery(
     settings: &Settings,
+    config: &Config,
     tls: &ServerTls,
     finder: DiscoveryHandle,
     node: &NodeSender,
@@ -393,22 +396,24 @@ fn spawn_member_discovery(
     is_new: bool,
 ) {
     let dialer = tls.dialer();
-    let proof = match &settings.origin {
-        ClusterSource::Join(join) => &join.proof,
-        ClusterSource::Hosts(_) => &None,
+    let (addresses, proof) = match &settings.origin {
+        ClusterSource::Join(join) => (join.addresses.clone(), &join.proof),
+        ClusterSource::Hosts(_) | ClusterSource::Restore(_) => {
+            (settings.other_hosts.clone(), &None)
+        }
         _ => return,
     };
-    let addresses = settings.origin.other_addresses();
     // The founders of a group have joined at its home, which is another cluster.
-    let home = members_file::load_config(&settings.data).filter(|it| it.directory().is_home());
-    for name in addresses.iter().filter(|_| !is_new) {
+    let home = config
+        .shared()
+        .directory()
+        .is_home()
+        .then(|| config.cluster());
+    let is_restored = matches!(settings.origin, ClusterSource::Restore(_));
+    for name in addresses.iter().filter(|_| !is_new || is_restored) {
         let at = (dialer.clone(), name.clone());
-        let is_foreign = first_start::poll_for_successor_cluster(
-            at,
-            home.as_ref().map(SharedConfig::cluster),
-            finder.clone(),
-            status.clone(),
-        );
+        let is_foreign =
+            first_start::poll_for_successor_cluster(at, home, finder.clone(), status.clone());
         let dir = settings.data.clone();
         let stop = first_start::stop_if_invited_by(name.clone(), proof.clone(), dir, node.clone());
         drop(spawn(async move {
@@ -539,6 +544,7 @@ impl Listeners {
             for_clients: &self.clients,
             dialer,
             wait_reason: self.http.not_ready_reason_sender(),
+            restores: self.http.restore_announcer(),
         }
     }
 }

@@ -82,6 +82,8 @@ pub struct Settings {
     /// The addresses of this server. Its number is zero if only the data directory or the answer to
     /// its join contains it.
     pub member: Member,
+    /// The HTTP addresses of the other servers in `hosts`, whatever the origin is.
+    pub other_hosts: Vec<String>,
     /// The directory for the log and the superblock.
     pub data: PathBuf,
     /// The file with the cluster's token key.
@@ -191,6 +193,7 @@ impl Settings {
         Self {
             origin,
             member,
+            other_hosts: Vec::new(),
             data,
             token_key,
             bind: None,
@@ -406,6 +409,9 @@ impl SettingsFile {
             (None, _) => own_key,
         };
         let mut settings = Settings::new(origin, member, data, token_key);
+        if self.hosts.is_some() {
+            settings.other_hosts = settings.origin.other_addresses();
+        }
         if let Some(text) = &self.bind {
             let no_ip = |_| format!("`bind = \"{text}\"` is not an IP address");
             settings.bind = Some(trim_pasted_value(text).parse().map_err(no_ip)?);

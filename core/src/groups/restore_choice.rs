@@ -9,10 +9,16 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// Why the other groups do not allow a restore, or must be asked. The text says what to do.
+/// Why other servers do not allow a restore, or must be asked. The text says what to do.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
 #[error("the backup is not restored: {0}")]
 pub struct RestoreRefusal(String);
+
+impl RestoreRefusal {
+    pub(super) const fn new(reason: String) -> Self {
+        Self(reason)
+    }
+}
 
 /// One attempt to restore a backup.
 #[derive(Debug)]

@@ -14,6 +14,7 @@ use fake_network::{Fault, World};
 mod fake_network;
 mod links;
 mod moves;
+mod restore_conflicts;
 mod stopped_groups;
 
 const HOME_CLUSTER: ClusterId = ClusterId([7; 16]);

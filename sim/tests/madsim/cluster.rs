@@ -186,6 +186,7 @@ async fn serve(me: NodeId, statuses: Statuses) {
         sender,
         connection_limit: ConnectionLimit::for_one_protocol(CLIENTS_MAX),
         peer: String::new(),
+        other_hosts: Vec::new(),
         keyring: Keyring::new(&Secrets::new(TOKEN_KEY), "20cd".repeat(8).into(), None).into(),
         dialer: Dialer::PLAIN,
         operator_certs: Default::default(),

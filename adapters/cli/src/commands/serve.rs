@@ -382,7 +382,7 @@ fn start_error_to_exit(serve: &ServeArgs, error: StartError) -> Exit {
         | StartError::NotEmpty { .. }
         | StartError::RestoreNotEmpty(_)
         | StartError::RestoreWithoutKey(_)
-        | StartError::RestoreAmongGroups(_)
+        | StartError::RestoreRefused(_)
         | StartError::Backup(_)
         | StartError::SoleMemberEmpty { .. }
         | StartError::Empty { .. }

@@ -5,7 +5,7 @@ use crate::api::operation::ApiOperation;
 use crate::api::route_lookup::find_operation;
 use crate::api::tunnel::answer_upgrade;
 use crate::api::{csrf, openapi, openapi_viewer};
-use crate::client::KEY_EXPIRES_IN;
+use crate::client::{KEY_EXPIRES_IN, RESTORING};
 use crate::context::field_warnings;
 use crate::context::forwarding::{
     add_group_header, add_owner_header, check_group_header, is_home_scoped, original_source,
@@ -31,7 +31,7 @@ use http::request::Parts;
 use http::{HeaderValue, Method, Uri};
 use hyper::body::Body as _;
 use std::sync::Arc;
-use tenure_core::base::ids::{ServerGroupId, TraceId};
+use tenure_core::base::ids::{ClusterId, ServerGroupId, TraceId};
 use tenure_core::config::Principal;
 use tenure_core::node::output::{Failure, NotReady};
 use tenure_core::wire::codes;
@@ -49,8 +49,12 @@ pub(crate) enum Router {
     Ready(Arc<AppState>),
     /// It already has the maximum number of connections. Operators can still check its health.
     Full(Arc<AppState>),
-    /// It is not ready yet, for this reason.
-    Waiting(watch::Receiver<String>),
+    /// It is not ready yet.
+    Waiting {
+        reason: watch::Receiver<String>,
+        /// The cluster of the backup that it restores.
+        restores: Option<ClusterId>,
+    },
 }
 
 /// What becomes of a request that is not refused.
@@ -145,7 +149,7 @@ impl Router {
                 &state.trace_ids,
                 &state.metrics,
             )),
-            Self::Full(_) | Self::Waiting(_) => None,
+            Self::Full(_) | Self::Waiting { .. } => None,
         };
         let trace = traced.as_ref().map(TracedRequest::id).unwrap_or_default();
         let mut owner = None;
@@ -179,6 +183,16 @@ impl Router {
             }
             (Self::Ready(state), None) if is_forwarded => {
                 add_group_header(&mut response, state.config.current().shared());
+            }
+            (
+                Self::Waiting {
+                    restores: Some(cluster),
+                    ..
+                },
+                _,
+            ) => {
+                let id = HeaderValue::try_from(cluster.to_string()).expect("digits are a header");
+                response.headers_mut().insert(RESTORING, id);
             }
             _ => {}
         }
@@ -242,8 +256,12 @@ impl Router {
                 find_operation(&head.parts.method, path)?;
                 Err(too_many_connections(state))
             }
-            Self::Waiting(reason) => match head.parts.uri.path() {
+            Self::Waiting { reason, restores } => match head.parts.uri.path() {
                 "/healthz" => serve_web_page(&head.parts, || Ok(healthy_response())),
+                _ if restores.is_some() && reason.borrow().is_empty() => Err(Problem::new(
+                    codes::NOT_READY,
+                    "this server is restoring a backup",
+                )),
                 _ => Err(Problem::new(codes::NOT_READY, reason.borrow().clone())),
             },
         }

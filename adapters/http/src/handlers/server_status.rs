@@ -48,6 +48,8 @@ documents! {
         id: u64 = config.me().get(),
         /// The address for its peers. The configuration may still have an earlier address.
         peer: String = state.peer.clone(),
+        /// The HTTP addresses of the other `hosts` in its configuration file.
+        other_hosts?: Vec<String> = state.other_hosts.clone(),
         version: String = env!("CARGO_PKG_VERSION").to_owned(),
         /// The ID of its cluster.
         cluster?: Option<String> = Some(config.cluster().to_string()),
@@ -73,6 +75,8 @@ documents! {
         change: u64 = config.shared().version().change.get(),
         hash: String = format_config_hash(config.shared().version()),
         epoch: u64 = config.shared().epoch().get(),
+        /// The number of members that vote.
+        voters?: Option<usize> = Some(config.shared().membership().seats().len()),
         /// The cluster has two voters, and was built with more.
         voter_missing?: bool = is_voter_missing(state, config.shared()),
         decided: u64 = numbers.integer_value("tenure_log_decided_slot"),

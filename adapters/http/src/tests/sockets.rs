@@ -29,6 +29,7 @@ pub(super) fn served(world: &World) -> HttpServerConfig {
         sender: world.sender.clone(),
         connection_limit: ConnectionLimit::for_one_protocol(8),
         peer: "127.0.0.1:7602".to_owned(),
+        other_hosts: Vec::new(),
         keyring: keyring(&Secrets::new([7; 32]), None),
         dialer: Dialer::PLAIN,
         operator_certs: OperatorCerts::default(),

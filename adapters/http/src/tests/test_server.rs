@@ -243,6 +243,7 @@ impl World {
             .await
             .expect("the host runs");
         let state = AppState {
+            other_hosts: Vec::new(),
             last_backup: crate::LastBackup::default(),
             snapshot_path: Box::new(|_| SNAPSHOT.into()),
             history,

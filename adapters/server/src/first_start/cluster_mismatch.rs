@@ -5,6 +5,7 @@ use crate::data_dir::small_files;
 use crate::settings::Join;
 use std::fmt::Display;
 use std::io;
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_core::base::ids::ClusterId;
@@ -183,8 +184,8 @@ pub(crate) async fn poll_for_successor_cluster(
         for found in &answers {
             if expected.is_some_and(|it| *found != ClusterProbe::Cluster(it)) {
                 tracing::warn!(
-                    "{name}, an address to join, has another cluster or token key than this server, so both may grant \
-                     the same lock: stop the server that has the wrong data, or correct the address"
+                    "{name}, a listed host or an address to join, has another cluster or token key than this server, so both may \
+                     grant the same lock: stop the server that has the wrong data, or correct the address"
                 );
             }
             if let ClusterProbe::Cluster(cluster) = found {
@@ -199,13 +200,10 @@ pub(crate) async fn poll_for_successor_cluster(
     false
 }
 
-/// Asks all addresses of a name at once.
 async fn probe_cluster_ids(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
-    let addresses = clock::timeout(RESOLVE_TIMEOUT, resolve_all(&name)).await;
-    let addresses = addresses.and_then(Result::ok).unwrap_or_default();
-    let probes = addresses.into_iter().map(|address| {
-        let (dialer, name) = (dialer.clone(), name.clone());
-        spawn(async move {
+    let probe = |address, name: String| {
+        let dialer = dialer.clone();
+        async move {
             let request = HttpRequest::get("/v1/cluster");
             let answer = send_to_address(&dialer, (address, &name), &request);
             match clock::timeout(ANSWER_TIMEOUT, answer).await? {
@@ -214,13 +212,31 @@ async fn probe_cluster_ids(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
                 }
                 Err(error) => is_other_cluster_error(&error).then_some(ClusterProbe::OtherKey),
             }
-        })
-    });
-    let mut found = Vec::new();
-    for probes in probes.collect::<Vec<_>>() {
-        found.extend(probes.await.ok().flatten());
+        }
+    };
+    ask_all_addresses(&name, probe).await
+}
+
+/// Asks all addresses of a name at once, and returns their answers. `ask` gets an address and the name.
+pub(super) async fn ask_all_addresses<T, F>(
+    name: &str,
+    ask: impl Fn(SocketAddr, String) -> F,
+) -> Vec<T>
+where
+    T: Send + 'static,
+    F: Future<Output = Option<T>> + Send + 'static,
+{
+    let addresses = clock::timeout(RESOLVE_TIMEOUT, resolve_all(name)).await;
+    let addresses = addresses.and_then(Result::ok).unwrap_or_default();
+    let mut tasks = Vec::new();
+    for address in addresses {
+        tasks.push(spawn(ask(address, name.to_owned())));
     }
-    found
+    let mut answers = Vec::new();
+    for task in tasks {
+        answers.extend(task.await.ok().flatten());
+    }
+    answers
 }
 
 #[cfg(test)]

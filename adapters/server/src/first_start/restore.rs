@@ -1,8 +1,9 @@
 //! The first state of a server that restores a backup.
 
+use super::host_check::check_hosts;
 use super::{
-    FOUNDER, create_data_dir, existing_token_key, random_bytes, random_incarnation,
-    single_member_config, status_reporter,
+    BootstrapListeners, FOUNDER, create_data_dir, existing_token_key, random_bytes,
+    random_incarnation, single_member_config, status_reporter,
 };
 use crate::backup::Backup;
 use crate::data_dir::open::read_full_state;
@@ -14,18 +15,17 @@ use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, Seed};
 use tenure_core::config::{Member, SharedConfig};
-use tenure_core::groups::RestoreAttempt;
+use tenure_core::groups::{HostCheck, RestoreAttempt};
 use tenure_core::machine::Machine;
 use tenure_disk::DiskOpener;
 use tenure_http::client::groups::GroupNetwork;
-use tenure_rt::sync::watch;
 
 /// The first configuration and state of a new cluster, from a backup. The operator must provide a
 /// token key: with a new one that was made by mistake, no API key would work.
 pub(super) async fn restore_from_backup(
     settings: &Settings,
     how: &Restore,
-    wait_reason: &watch::Sender<String>,
+    lobby: &BootstrapListeners<'_>,
 ) -> Result<(SharedConfig, Machine), StartError> {
     let backup = Backup::read(&how.file)?;
     let no_key = || StartError::RestoreWithoutKey(settings.token_key.path().to_owned());
@@ -33,11 +33,21 @@ pub(super) async fn restore_from_backup(
     let cluster = backup.header().cluster.successor(random_bytes()?);
     let genesis = single_member_config(cluster, &settings.member)?;
     let dialer = join::dialer_with_key(&secrets, &settings.member, settings.require_keys)?;
-    let report = status_reporter(wait_reason, |status| tracing::warn!("{status}"));
+    let config = backup.config();
+    lobby.restores.send_replace(Some(config.0.cluster()));
+    let joins_groups = !how.join.is_empty();
+    let checks = HostCheck::all(
+        &config.0,
+        &settings.member,
+        &settings.other_hosts,
+        joins_groups,
+    );
+    check_hosts(&dialer, checks).await?;
+    let report = status_reporter(lobby.wait_reason, |status| tracing::warn!("{status}"));
     let network = GroupNetwork::new(dialer, report);
     let mut losses = backup.restore_loss_warnings();
     losses.extend(backup.token_key_change_warning(&secrets));
-    let mut attempt = RestoreAttempt::new(backup.config(), &how.join, &how.forget, how.is_alone)
+    let mut attempt = RestoreAttempt::new(config, &how.join, &how.forget, how.is_alone)
         .with_max_level(settings.max_level);
     let build = |groups| Ok(backup.into_restored_machine(&genesis, groups, how.freeze)?);
     let state = attempt.run::<StartError>(&network, &genesis, build).await?;

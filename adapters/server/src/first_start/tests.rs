@@ -24,6 +24,7 @@ fn begin(settings: &Settings) -> Result<DirectoryOwner, StartError> {
             for_peers: &peers.expect("a port is free"),
             for_clients: &clients.expect("a port is free"),
             wait_reason: &watch::channel(String::new()).0,
+            restores: &watch::channel(None).0,
         };
         determine_data_dir_owner(settings, None, lobby).await
     });

@@ -90,9 +90,9 @@ pub enum StartError {
         word = crate::console::shell_quote::quote(.0.display())
     )]
     RestoreWithoutKey(PathBuf),
-    /// The other groups do not allow the restore, or must be asked.
+    /// Other servers do not allow the restore, or must be asked.
     #[error(transparent)]
-    RestoreAmongGroups(#[from] RestoreRefusal),
+    RestoreRefused(#[from] RestoreRefusal),
     /// The backup can't be restored.
     #[error(transparent)]
     Backup(#[from] BackupError),
@@ -104,8 +104,9 @@ pub enum StartError {
     SoleMemberEmpty(PathBuf),
     /// The data directory is empty, and the settings name no cluster.
     #[error(
-        "{0} is empty, and no cluster is configured: create one with --bootstrap or --restore, join one \
-         with `[join]` or --join, or list the `[members]` of a new one"
+        "{0} is empty, and no cluster is configured. If the cluster has never run, create it with --bootstrap, or list \
+         its `[members]`. Otherwise mount the disk, or start with the --join and --invite that `tenure member replace` \
+         or `tenure member invite` prints"
     )]
     Empty(PathBuf),
     /// A cluster refuses the server.

@@ -19,6 +19,7 @@ use std::path::PathBuf;
 mod alerts;
 mod checks;
 mod collect_state;
+mod listed_hosts;
 mod other_groups;
 mod preflight;
 

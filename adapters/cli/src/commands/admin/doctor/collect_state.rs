@@ -1,6 +1,7 @@
 //! Collects the state of a running cluster.
 
 use super::checks::{ClusterFindings, QUORUM_ONLY, run_checks};
+use super::listed_hosts::check_listed_hosts;
 use super::{Check, alerts, other_groups};
 use crate::args::ServiceArgs;
 use crate::connect::cluster_status::ClusterState;
@@ -61,7 +62,14 @@ pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
     problems.extend(check_unauthenticated_servers(&found.servers).await);
     let answer = Check::good(GROUP, "the servers answer at the configured endpoints");
     let groups = other_groups::check_other_groups(service).await;
-    [run_checks(&found), groups, answer.or_problems(problems)].concat()
+    let hosts = check_listed_hosts(&found.servers).await;
+    [
+        hosts,
+        run_checks(&found),
+        groups,
+        answer.or_problems(problems),
+    ]
+    .concat()
 }
 
 /// How to get rid of a wrong endpoint. That depends on where it comes from. `working` is an endpoint
