@@ -101,6 +101,7 @@ impl ServerTls {
         let secure = self.speaks_tls.then(tls_info);
         let mut keyring = Keyring::new(secrets, named.to_string().into(), secure);
         keyring.signer = self.authorities.signing_id().to_string().into();
+        keyring.authority_ids = self.authority_ids().into();
         keyring
     }
 }

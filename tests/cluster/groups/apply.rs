@@ -228,6 +228,69 @@ fn pruning_never_locks_out_the_caller() {
 }
 
 #[test]
+fn a_last_key_is_pruned_only_by_a_file_that_lists_none_for_its_user() {
+    let cluster = Groups::home_only(&["--require-keys"]);
+    let key = cluster.offline_key("key", "1y");
+    let file = |entry: &str| format!("users.ci = {{ allow = ['lock *'], keys = [{entry}] }}{END}");
+    cluster.apply(&file(&key.entry), "");
+    let expired = file(&format!(
+        "{{ id = '{}', expires = 2020-01-01 }}",
+        key.other_id(1)
+    ));
+    cluster.assert_refused(&expired, "--prune", "no key of ci in the file works");
+    let works = || {
+        cluster
+            .run_with_offline_key(&key, "lock a -- true")
+            .status
+            .success()
+    };
+    assert!(works());
+    cluster.apply(&file(""), "--prune");
+    assert!(!works());
+    let (printed, warnings) = cluster.apply(&expired, "--prune");
+    assert!(printed == NO_CHANGES && warnings.contains("has expired"));
+}
+
+#[test]
+fn a_run_says_what_a_shorter_history_deletes() {
+    let cluster = Groups::home_only(&[]);
+    cluster.operate(HOME, "lock a -- true");
+    wait_until("it is recorded", || {
+        cluster.operate(HOME, "history a").0.contains("release")
+    });
+    for flags in ["--dry-run", ""] {
+        let line = cluster.apply_line("settings.history_age = '0s'", flags);
+        let output = cluster.try_operate(HOME, &line);
+        assert!(text(&output.stderr).contains("deletes about"), "{output:?}");
+    }
+    assert!(cluster.export().contains("history_age = \"0"));
+}
+
+/// Applies a label, which another client overwrites after each of the first `times` changes.
+fn apply_overwritten_label(cluster: &Groups, mut times: usize) -> String {
+    let line = cluster.apply_line("zones.default.labels.phone = 'os=14'", "");
+    let mut has_changed = false;
+    let printed = gate::Gate::before(cluster).run(cluster, &line, |is_change| {
+        if std::mem::replace(&mut has_changed, is_change) && !is_change && times > 0 {
+            times -= 1;
+            cluster.operate(HOME, "label phone os=13");
+        }
+        gate::Verdict::Pass
+    });
+    printed.expect("it is not killed")
+}
+
+#[test]
+fn a_label_that_is_overwritten_during_a_run_is_set_again_or_reported() {
+    const WARNING: &str = "may differ from the file";
+    let cluster = Groups::home_only(&[]);
+    assert!(apply_overwritten_label(&cluster, usize::MAX).contains(WARNING));
+    cluster.operate(HOME, "label phone os=12");
+    assert!(!apply_overwritten_label(&cluster, 2).contains(WARNING));
+    assert!(cluster.export().contains("os=14"));
+}
+
+#[test]
 fn a_waiting_booking_ends_with_its_user_and_outlasts_a_new_key() {
     let cluster = Groups::home_only(&["--require-keys"]);
     let [ann, bob, next] = ["a", "b", "c"].map(|it| cluster.offline_key(it, "1y"));

@@ -51,6 +51,16 @@ fn a_backup_and_its_restore_show_their_steps() {
     expect_progress(&mut on_terminal(&mut restore), &steps);
 }
 
+#[test]
+fn apply_counts_its_changes() {
+    let service = Service::start();
+    let file = service.file("cluster.toml");
+    std::fs::write(&file, "[zones.a]\n[zones.b]").expect("there is room");
+    let mut terminal = on_terminal(&mut service.command(&["apply", &file]));
+    expect_progress(&mut terminal, &["Applying: 0 of 2 changes"]);
+    terminal.wait_for("applied");
+}
+
 /// A server that waits for approval stays behind for as long as the test needs.
 #[test]
 fn a_new_server_shows_how_far_it_has_caught_up() {

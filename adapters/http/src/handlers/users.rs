@@ -57,6 +57,8 @@ documents! {
         usage_incomplete?: bool = !keys.is_usage_complete,
         /// With `for_import`: the ID of the authority that API keys must name. Absent during a rotation of the token key.
         authority?: Option<String> = None,
+        /// With `for_import`, during a rotation of the token key: the IDs of the old and the new authority.
+        authorities?: Vec<String> = Vec::new(),
         /// The first 16 digits of the `id` of each API key that was removed. These cannot be added again.
         withdrawn_keys?: Vec<String> = shared.rights().withdrawn_keys().iter().map(|it| to_hex(it)).collect(),
         /// The bounds of the configuration. Servers before version 0.5 omit them.
@@ -217,6 +219,9 @@ pub(crate) async fn list(context: Context, fields: Box<UsersParams>) -> HandlerR
     let mut body = UsersBody::of(&shared, &facts);
     if is_for_import {
         body.authority = facts.keyring.sole_authority().map(str::to_owned);
+        if body.authority.is_none() {
+            body.authorities = facts.keyring.authority_ids.to_vec();
+        }
     }
     Ok(add_header_if_stale(
         response_with_version_etag(shared.version(), slot, &body),

@@ -34,6 +34,8 @@ pub struct Keyring {
     /// The ID of the authority that signs. API keys that name another one end with the old token
     /// key.
     pub signer: Arc<str>,
+    /// The IDs of all authorities whose API keys work.
+    pub authority_ids: Arc<[String]>,
     /// Data of a cluster with TLS.
     pub cluster: Option<ClusterTlsInfo>,
     /// The number of grants and sessions that may have tokens of the old key. None until all servers
@@ -57,6 +59,7 @@ impl Keyring {
     pub fn new(secrets: &Secrets, authority: Arc<str>, cluster: Option<ClusterTlsInfo>) -> Self {
         Self {
             signer: Arc::clone(&authority),
+            authority_ids: [authority.to_string()].into(),
             authority,
             cluster,
             old_token_count: None,

@@ -13,14 +13,14 @@ pub(crate) const INTERVAL: Duration = Duration::from_millis(200);
 
 /// The line. It is erased when this is dropped.
 #[derive(Debug)]
-pub(crate) struct ProgressLine {
+pub struct ProgressLine {
     next_update: HostTime,
     is_shown: bool,
 }
 
 impl ProgressLine {
     /// None if standard error is no terminal, or one that cannot erase a line.
-    pub(crate) fn new_if_terminal() -> Option<Self> {
+    pub fn new_if_terminal() -> Option<Self> {
         let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
         (io::stderr().is_terminal() && !is_dumb).then(|| Self {
             next_update: clock::now(),
@@ -29,7 +29,7 @@ impl ProgressLine {
     }
 
     /// Shows this text, unless the last update is too recent.
-    pub(crate) fn update(&mut self, text: impl fmt::Display) {
+    pub fn update(&mut self, text: impl fmt::Display) {
         if clock::now() >= self.next_update {
             (self.next_update, self.is_shown) = (clock::now().plus(INTERVAL), true);
             StderrWriter.show_progress(&text.to_string());

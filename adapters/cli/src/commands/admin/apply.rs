@@ -4,17 +4,21 @@
 //! the cluster gets, `plan` orders the steps to it, and `execute` sends them.
 
 use crate::args::ServiceArgs;
+use crate::commands::admin::history_deletion::{confirm_deletion, report_deletion};
 use crate::connect::all_zones::ALL_ZONES;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{print_line, print_lines};
 use clap::Args;
 use cluster::Cluster;
 use connection::Connection;
+use execute::borrow_pairs;
 use file::StateFile;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 use target_state::{PruneArgs, Target};
 use tenure_client::codes;
+use tenure_rt::clock;
 
 pub(crate) mod api_key;
 mod capacity;
@@ -31,7 +35,9 @@ mod trust;
 mod values;
 
 /// How often one run makes a plan, if others change the cluster meanwhile.
-const PLANS_MAX: usize = 5;
+const PLANS_MAX: usize = 8;
+/// The longest pause before another plan.
+const PAUSE_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub(crate) struct ApplyArgs {
@@ -65,40 +71,74 @@ async fn apply(args: &ApplyArgs) -> Result<ExitCode, Exit> {
         }
     }
     let mut connection = Connection::to_home(&args.service).await?;
+    // How long the last plan took, if all its steps were executed.
+    let mut executed_in = None;
     for _ in 0..PLANS_MAX {
         let mut cluster = Cluster::read(&mut connection).await?;
         for zone in args.prune.zones() {
             cluster.read_zone_use(zone, &mut connection).await?;
         }
         let target = Target::decide(&file, &cluster, &args.prune)?;
-        for warning in target.warnings() {
-            eprintln!("tenure: warning: {warning}");
-        }
         let steps = plan::plan(cluster.state(), target.state());
+        match executed_in {
+            Some(_) if steps.is_empty() => return succeed("applied"),
+            Some(duration) => let_other_client_finish(duration).await?,
+            None => target.print_warnings(),
+        }
         if steps.is_empty() {
-            return print_line("no changes").map(|()| ExitCode::SUCCESS);
+            return succeed("no changes");
         }
         capacity::check(&cluster, target.state())?;
         if !args.dry_run {
             execute::check_permitted(&steps)?;
         }
         print_lines(&steps)?;
+        let settings = execute::changed_settings(&steps);
         if args.dry_run {
+            report_deletion(&borrow_pairs(&settings), &args.service).await;
             return Ok(ExitCode::FAILURE);
         }
-        execute::confirm(&steps, &args.service).await?;
+        confirm_deletion(&borrow_pairs(&settings), &args.service).await?;
+        let began = clock::now();
         match execute::execute(&steps, &cluster, &mut connection).await {
-            Err(exit) if is_plan_outdated(&exit) => eprintln!("tenure: {exit}; comparing again"),
+            Err(exit) if is_plan_outdated(&exit) => {
+                eprintln!("tenure: {exit}; comparing again");
+                executed_in = None;
+            }
             Err(mut exit) => {
                 exit.message += "; the changes before it are saved, and another run continues";
                 return Err(exit);
             }
-            Ok(()) => return print_line("applied").map(|()| ExitCode::SUCCESS),
+            Ok(()) if steps.iter().all(|step| step.item.is_in_config()) => {
+                return succeed("applied");
+            }
+            // Nothing keeps another run from overwriting labels and limits, so they are compared again.
+            Ok(()) => executed_in = Some(clock::now().since(began)),
         }
+    }
+    // Devices may report their state by labels all the time. That must not fail a run.
+    if executed_in.is_some() {
+        eprintln!(
+            "tenure: warning: another client keeps changing labels or limits, so some may differ from the file"
+        );
+        return succeed("applied");
     }
     let reason =
         "the configuration keeps changing: see `tenure config history`, and run this again";
     Err(Exit::new(Code::NoService, reason).mark_has_reason())
+}
+
+fn succeed(result: &str) -> Result<ExitCode, Exit> {
+    print_line(result).map(|()| ExitCode::SUCCESS)
+}
+
+/// Pauses for a random time, so that of two runs one ends before the other goes on.
+async fn let_other_client_finish(last_plan: Duration) -> Result<(), Exit> {
+    eprintln!("tenure: another client has changed the cluster meanwhile; applying the difference");
+    let longest = (last_plan * 4).min(PAUSE_MAX);
+    let share = getrandom::u32().map_err(Exit::system)?;
+    clock::sleep(longest * share / u32::MAX).await;
+    Ok(())
 }
 
 /// Another client came first, or an earlier attempt whose answer was lost.

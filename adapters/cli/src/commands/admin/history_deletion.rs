@@ -8,10 +8,8 @@ use crate::output::text::join_with;
 use std::io;
 use tenure_client::codes;
 
-pub(super) async fn confirm_deletion(
-    settings: &[(&str, &str)],
-    service: &ServiceArgs,
-) -> Result<(), Exit> {
+/// Says what the settings delete. Returns whether that may be anything.
+pub(super) async fn report_deletion(settings: &[(&str, &str)], service: &ServiceArgs) -> bool {
     let limits = settings
         .iter()
         .filter(|(name, _)| name.trim().starts_with("history_"));
@@ -20,17 +18,24 @@ pub(super) async fn confirm_deletion(
         "&",
     );
     if query.is_empty() {
-        return Ok(());
+        return false;
     }
     let events = match http::get(service, &format!("/v1/server/history-deletion?{query}")).await {
-        Ok(answer) if answer["events"] == 0 => return Ok(()),
+        Ok(answer) if answer["events"] == 0 => return false,
         Ok(answer) => format!("deletes about {} events", answer["events"]),
         // The change itself reports a wrong value or a missing permission.
-        Err(exit) if is_refused_anyway(&exit) => return Ok(()),
+        Err(exit) if is_refused_anyway(&exit) => return false,
         Err(_) => "may delete events".to_owned(),
     };
     eprintln!("tenure: this {events} of the history on every server, and backups do not have them");
-    if !is_typed_at_shell() {
+    true
+}
+
+pub(super) async fn confirm_deletion(
+    settings: &[(&str, &str)],
+    service: &ServiceArgs,
+) -> Result<(), Exit> {
+    if !report_deletion(settings, service).await || !is_typed_at_shell() {
         return Ok(());
     }
     eprint!("Delete them? [y/N] ");

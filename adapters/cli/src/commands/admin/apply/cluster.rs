@@ -16,7 +16,7 @@ use tenure_core::config::{HOME_NAME, Verb};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::tags::Tags;
 use tenure_rt::clock;
-use tenure_server::bodies::BoundBody;
+use tenure_server::bodies::{BoundBody, UsersBody};
 
 pub(super) struct Cluster {
     state: State,
@@ -25,8 +25,8 @@ pub(super) struct Cluster {
     withdrawn_keys: BTreeSet<String>,
     trust_rule_ids: BTreeMap<Item, String>,
     byte_bound: BoundBody,
-    /// `None` during a rotation, when the servers take any API key.
-    authority: Option<String>,
+    /// The authorities whose API keys work. During a rotation, servers of version 0.5 name none.
+    authorities: Vec<String>,
     config: Value,
     groups: Value,
     caller: Option<String>,
@@ -46,6 +46,7 @@ impl Cluster {
             users => users?,
         };
         let clock_ms = read_body(&connection.get("/v1/server").await?["clock_ms"])?;
+        let import: UsersBody<'_> = read_body(&users)?;
         let bytes = array_or_empty(&users["bounds"])
             .iter()
             .find(|it| it["name"] == "bytes");
@@ -56,8 +57,12 @@ impl Cluster {
             read_at: clock::now(),
             state: State::from([(Item::Settings, read_fields(&config, &SETTINGS)?)]),
             in_use: BTreeSet::new(),
-            withdrawn_keys: read_body::<Option<_>>(&users["withdrawn_keys"])?.unwrap_or_default(),
-            authority: read_body(&users["authority"])?,
+            withdrawn_keys: import.withdrawn_keys.into_iter().collect(),
+            authorities: import
+                .authority
+                .into_iter()
+                .chain(import.authorities)
+                .collect(),
             groups: connection.get("/v1/groups").await?,
             caller: read_body(&connection.get("/v1/me").await?["user"])?,
             config,
@@ -228,8 +233,9 @@ impl Cluster {
     }
 
     pub(super) fn has_token_key_of(&self, key_id: &str) -> bool {
-        let prefix = self.authority.as_ref().and_then(|it| it.get(..8));
-        prefix.is_none_or(|it| key_id.ends_with(it))
+        let is_named =
+            |authority: &String| authority.get(..8).is_some_and(|id| key_id.ends_with(id));
+        self.authorities.is_empty() || self.authorities.iter().any(is_named)
     }
 }
 

@@ -4,15 +4,16 @@ use super::cluster::Cluster;
 use super::connection::Connection;
 use super::plan::Step;
 use super::state::{Fields, Item, NONE, key_expiry};
-use crate::args::ServiceArgs;
 use crate::args::holder_name::operator_name;
-use crate::commands::admin::history_deletion::confirm_deletion;
 use crate::commands::admin::user::trust::{rule_form, rules_path};
 use crate::connect::credentials;
 use crate::connect::http::{HttpRequest, percent_encode};
 use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
 use crate::output::text::join_with;
+use std::io::Write as _;
+use tenure_server::console::progress::ProgressLine;
+use tenure_server::console::stderr_writer::StderrWriter;
 
 /// Requests to one route, one for each form.
 struct Requests {
@@ -41,12 +42,10 @@ pub(super) fn check_permitted(steps: &[Step<'_>]) -> Result<(), Exit> {
     }
 }
 
-/// Asks a person before a setting deletes history, as `config set` does.
-pub(super) async fn confirm(steps: &[Step<'_>], service: &ServiceArgs) -> Result<(), Exit> {
-    let Some(step) = steps.iter().find(|it| *it.item == Item::Settings) else {
-        return Ok(());
-    };
-    confirm_deletion(&borrow_pairs(&changed_fields(step)), service).await
+/// The settings that the steps change.
+pub(super) fn changed_settings(steps: &[Step<'_>]) -> Fields {
+    let step = steps.iter().find(|step| *step.item == Item::Settings);
+    step.map(changed_fields).unwrap_or_default()
 }
 
 /// Each change of the configuration must directly follow the one before, so no plan overwrites what
@@ -58,8 +57,12 @@ pub(super) async fn execute(
 ) -> Result<(), Exit> {
     let mut change = cluster.change()?;
     let by = operator_name();
-    for step in steps {
-        let is_config = !matches!(step.item, Item::Limit { .. } | Item::Labels { .. });
+    let mut progress = ProgressLine::new_if_terminal();
+    for (done, step) in steps.iter().enumerate() {
+        if let Some(line) = &mut progress {
+            line.update(format_args!("Applying: {done} of {} changes", steps.len()));
+        }
+        let is_config = step.item.is_in_config();
         let requests = requests_for(step, cluster);
         for fields in &requests.forms {
             let mut form = borrow_pairs(fields);
@@ -78,18 +81,16 @@ pub(super) async fn execute(
                 change = read_body(&answer["change"])?;
             }
             for warning in array_or_empty(&answer["warnings"]) {
-                eprintln!(
-                    "tenure: warning: {}: {}",
-                    step.item,
-                    safe_json_text(warning)
-                );
+                let warning = safe_json_text(warning);
+                let line = format!("tenure: warning: {}: {warning}\n", step.item);
+                drop(StderrWriter.write_all(line.as_bytes())); // it erases the progress first
             }
         }
     }
     Ok(())
 }
 
-fn borrow_pairs(fields: &Fields) -> Vec<(&str, &str)> {
+pub(super) fn borrow_pairs(fields: &Fields) -> Vec<(&str, &str)> {
     fields
         .iter()
         .map(|(name, value)| (&**name, &**value))

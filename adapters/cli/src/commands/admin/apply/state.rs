@@ -69,6 +69,11 @@ impl Item {
         }
     }
 
+    /// Whether it is part of the shared configuration, where a change can require the version that it follows.
+    pub(super) const fn is_in_config(&self) -> bool {
+        !matches!(self, Self::Limit { .. } | Self::Labels { .. })
+    }
+
     /// The fields that [`NONE`] removes. In the state of a cluster, they are absent instead.
     pub(super) const fn quota_names(&self) -> &'static [&'static str] {
         match self {

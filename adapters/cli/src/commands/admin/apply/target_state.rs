@@ -9,6 +9,7 @@ use jiff::SignedDuration;
 use tenure_core::config::HOME_NAME;
 
 mod checks;
+mod last_keys;
 
 /// Covers the rounding of a key's expiry, and the difference between the servers' clocks.
 const EXTENSION_MIN: SignedDuration = SignedDuration::from_mins(5);
@@ -111,8 +112,10 @@ impl<'a> Target<'a> {
         &self.state
     }
 
-    pub(super) fn warnings(&self) -> &[String] {
-        &self.warnings
+    pub(super) fn print_warnings(&self) {
+        for warning in &self.warnings {
+            eprintln!("tenure: warning: {warning}");
+        }
     }
 
     fn warn(&mut self, item: &Item, text: &str) {

@@ -27,7 +27,8 @@ impl Target<'_> {
         self.cluster
             .caller()
             .filter(|_| credentials::signed_key().is_none())
-            .map_or(Ok(()), |it| self.check_caller(it))
+            .map_or(Ok(()), |caller| self.check_caller(caller))?;
+        self.check_last_keys()
     }
 
     fn find_misfit(&self, item: &Item, fields: &Fields) -> Option<&'static str> {
