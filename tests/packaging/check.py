@@ -271,6 +271,10 @@ def test_host_repeats_a_failed_setup_and_restores_a_backup() -> None:
     setup_command.check_recovery(network(), results())
 
 
+def test_host_with_a_new_system_starts_its_kept_data() -> None:
+    setup_command.check_new_system(network(), results())
+
+
 def cron_hosts() -> list[Host]:
     """Two client machines with a job and its key. For them, `locks.example` is a new cluster with TLS."""
     place, volume = network().attach(), folder() / "volume"

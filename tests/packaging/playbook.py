@@ -4,10 +4,11 @@ import contextlib
 import json
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 from containers import until
 from hosts import outcome
-from inventory import CREATE, PLAYBOOK, RESTORE, ROOT, Inventory, prepare_namespaces
+from inventory import CREATE, JOIN, PLAYBOOK, RESTORE, ROOT, Inventory, prepare_namespaces
 
 PLAYBOOK_LINES_MAX = 50
 
@@ -76,6 +77,16 @@ def builds_a_secure_cluster(site: Site) -> None:
     assert code != 0 and "API key" in output, output
 
 
+def starts_a_kept_volume_and_reports_a_stopped_server(site: Site) -> None:
+    two = site.servers["two"]
+    two.execute("systemctl stop tenure")
+    site.play(error="the service does not run")
+    trial = Path("adapters/packaging/debian/tenure.toml").read_text()
+    two.write("/etc/tenure/tenure.toml", trial, "-m 644")
+    site.play()
+    site.assert_repeatable()
+
+
 def replaces_a_server(site: Site) -> None:
     one = site.servers["one"]
     [lost] = re.findall(r"^(\d+) .* three:", one.execute(f"tenure member ls {ROOT}"), re.MULTILINE)
@@ -119,6 +130,8 @@ def refuses_lost_disks_and_restores_a_backup(site: Site) -> None:
     for server in site.servers.values():
         code, log = outcome(server.start("systemctl start tenure"))
         assert code != 0 and "is empty" in log, log
+    for options in (RESTORE, JOIN):
+        site.play(options.replace("-l HOST ", ""), error="add -l HOST")
     site.play(RESTORE.replace("HOST", "one").replace("REMOTE_FILE", "/root/backup"))
     for name in ("two", "four"):
         site.join(name, one.execute(f"tenure member invite {ROOT}"))
@@ -132,6 +145,7 @@ def main() -> None:
     site = Site()
     steps = (
         builds_a_secure_cluster,
+        starts_a_kept_volume_and_reports_a_stopped_server,
         replaces_a_server,
         rotates_the_token_key_and_never_overwrites_it,
         refuses_lost_disks_and_restores_a_backup,

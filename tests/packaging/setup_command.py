@@ -115,3 +115,29 @@ def check_recovery(network: Network, packages: Path) -> None:
     assert " ann" in host.execute(f"systemctl restart tenure; tenure show kept {ROOT}")
     assert "zone-closed" in outcome(host.start(f"tenure acquire new {ROOT}"))[1]
     host.lose_disk()
+
+
+def check_new_system(network: Network, packages: Path) -> None:
+    """A machine keeps its data volume, and gets the package's own configuration again."""
+    one, two = Server("one", network, packages), Server("two", network, packages)
+    for host in (one, two):
+        host.install("tenure")
+    one.execute(f"tenure setup --bootstrap --listen {one.address}")
+    [join] = re.findall(r"--join \S+ --invite \S+", one.execute(f"tenure member invite {ROOT}"))
+    two.write("/right.key", one.execute("cat /var/lib/tenure/token.key"), "-m 600")
+    two.execute("tenure token-key outdated.key; cp /etc/tenure/tenure.toml trial.toml")
+    assert_refused(two, f"{join} --listen {two.address} --token-key outdated.key", "journalctl")
+    two.execute(f"tenure setup {join} --listen {two.address} --token-key right.key")
+    one.await_voters(2)
+
+    two.execute("systemctl stop tenure")
+    assert "the service does not run" in two.execute("tenure setup")
+    assert outcome(two.start("systemctl is-active tenure"))[0] != 0
+    two.execute("cp trial.toml /etc/tenure/tenure.toml")
+    assert_refused(two, f"{join} --listen {two.address}", "leave out --bootstrap")
+    assert_refused(two, f"--listen {two.address} --token-key outdated.key", "never overwritten")
+    two.execute(f"tenure setup --listen {two.address} --token-key right.key")
+    two.execute(f"tenure lock a {ROOT} -- true")
+    assert two.execute("tenure setup") == "no changes\n"
+    for host in (one, two):
+        host.lose_disk()

@@ -50,8 +50,8 @@ fn advice_to_delete_is_recognized() {
     }
 }
 
-#[test]
-fn no_message_advises_deleting_data_before_it_names_the_way_to_save_it() {
+/// The texts of the program, the package and the alerts.
+fn messages() -> Vec<String> {
     let mut messages = Vec::new();
     let files = ["core/src", "adapters"].into_iter().flat_map(source::files);
     for file in files.filter(|it| !source::is_test(&it.path)) {
@@ -73,7 +73,27 @@ fn no_message_advises_deleting_data_before_it_names_the_way_to_save_it() {
     ] {
         messages.extend(source::read(path).lines().map(str::to_owned));
     }
-    messages.retain(|it| deletes_before_saving(it));
+    messages
+}
+
+#[test]
+fn no_message_advises_deleting_data_before_it_names_the_way_to_save_it() {
+    let mut messages = messages();
+    messages.retain(|message| deletes_before_saving(message));
+    assert!(messages.is_empty(), "{messages:#?}");
+}
+
+/// A restore loses all changes since the backup, and a majority needs none.
+#[test]
+fn no_message_advises_a_restore_for_one_lost_disk() {
+    let mut messages = messages();
+    messages.retain(|message| {
+        let is_about_a_disk =
+            ["is empty", "is lost", "lost disk"].map(|words| message.contains(words));
+        is_about_a_disk.contains(&true)
+            && message.contains("--restore")
+            && !message.contains("majority")
+    });
     assert!(messages.is_empty(), "{messages:#?}");
 }
 

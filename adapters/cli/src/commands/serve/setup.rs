@@ -26,7 +26,8 @@ const BACKUP_COPY: &str = "/var/lib/tenure/setup.backup";
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Run it as root. It moves the trial server's data to /var/lib/tenure/set-aside, and refuses if locks are held there.
-On a server that is already set up, it only installs the file of --config, for the next start.")]
+On a server that is already set up, it only installs the file of --config, for the next start.
+On a new system that has kept a server's data, it installs the configuration and starts that server.")]
 pub(crate) struct SetupArgs {
     /// Address at which other machines reach this one. The default port is 7600.
     #[arg(long, value_name = "HOST[:PORT]", value_parser = parse_server_address, conflicts_with = "config")]
@@ -34,7 +35,7 @@ pub(crate) struct SetupArgs {
     /// Configuration to install as /etc/tenure/tenure.toml. Default: the installed file.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Token key to install, unless the server has one.
+    /// Token key to install. A key that the server has is replaced only with --join.
     #[arg(long, value_name = "FILE")]
     token_key: Option<PathBuf>,
     /// Create a new cluster.
@@ -57,39 +58,40 @@ pub(crate) struct SetupArgs {
 pub(crate) async fn run(args: &SetupArgs) -> Result<(), Exit> {
     package::require_root_and_package()?;
     let installed = read_text(Path::new(CONFIG))?;
-    let is_trial = installed == trial::CONFIG_TEXT;
+    let has_trial_config = installed == trial::CONFIG_TEXT;
+    // A machine with a new system has the package's configuration, but may have kept its data.
+    let is_trial = has_trial_config && !trial::has_data_of_another_server()?;
     let is_set_up = !is_trial && package::has_data();
-    if is_set_up && (args.is_first_start() || args.listen.is_some()) {
-        return Err(Exit::config(format!(
-            "this server is already set up: {CONFIG} is edited, and {DATA} belongs to a cluster. \
-             Leave out --listen, --bootstrap, --join and --restore, which are only for the first start"
-        )));
+    if is_set_up {
+        args.refuse_first_start(has_trial_config)?;
     }
     let text = args.config_text(&installed)?;
     let settings = parse_config(&text)?;
     let key = args.token_key.clone().map(TokenKeyLocation::Shared);
     let key = key
-        .map(|it| token_key::load(&it).map_err(Exit::config))
+        .map(|file| token_key::load(&file).map_err(Exit::config))
         .transpose()?;
     let key_file = settings.token_key.path();
-    let has_key = key_file.exists() && !(is_trial && key_file.starts_with(DATA));
-    if has_key || is_set_up {
+    // The cluster checks the key of a server that joins, so a failed join leaves none worth keeping.
+    let replaces_key = key.is_some() && args.invite.is_some();
+    let has_key = key_file.exists() && !(is_trial && key_file.starts_with(DATA)) && !replaces_key;
+    let is_key_lost = has_trial_config && !has_key && key.is_some();
+    if has_key || is_set_up && !is_key_lost {
         compare_token_keys(&settings, key.as_ref())?;
     }
+    let new_key = key.filter(|_| !has_key);
     if is_set_up {
         match tenure_server::check_data_fits_member_list(&settings) {
             Ok(()) | Err(StartError::DataInUse(_)) => {}
             Err(error) => return Err(Exit::config(error)),
         }
-        if text == installed {
-            return print_line("no changes");
+        if !has_trial_config {
+            return update_config(&text, &installed);
         }
-        package::install_config(&text)?;
-        return print_line(format!(
-            "Updated {CONFIG}. The server reads it at its next start."
-        ));
+        package::systemctl("stop")?;
+        return start_with(&text, &settings, new_key.as_ref(), "");
     }
-    let options = args.serve_options(settings.clone(), has_key || key.is_some())?;
+    let options = args.serve_options(settings.clone(), has_key || new_key.is_some())?;
     let invitation = args.invite.as_deref().map(read_invitation).transpose()?;
     let backup = args.restore.as_ref().map(fs::File::open).transpose()?;
 
@@ -97,26 +99,68 @@ pub(crate) async fn run(args: &SetupArgs) -> Result<(), Exit> {
         true => trial::stop_and_set_aside().await?,
         false => package::systemctl("stop")?,
     }
-    package::install_config(&text)?;
-    if let Some(key) = key.filter(|_| !has_key) {
-        package::install_secret(key_file, token_key::to_file_text(&key).as_bytes())?;
-    }
     if let Some(invitation) = invitation {
         package::install_secret(Path::new(INVITATION_COPY), invitation.as_bytes())?;
     }
     if let Some(backup) = &backup {
         package::install_secret(Path::new(BACKUP_COPY), backup)?;
     }
-    let started = package::start_once_with(&options);
+    let started = start_with(&text, &settings, new_key.as_ref(), &options);
     if backup.is_some() {
         fs::remove_file(BACKUP_COPY)?;
     }
-    started.and_then(|()| print_line(format!("The server runs at {}.", settings.member.http)))
+    started
+}
+
+/// Installs the configuration `text` and a token key, and starts the service with `options`.
+fn start_with(
+    text: &str,
+    settings: &Settings,
+    key: Option<&Secrets>,
+    options: &str,
+) -> Result<(), Exit> {
+    if let Some(key) = key {
+        let key_text = token_key::to_file_text(key);
+        package::install_secret(settings.token_key.path(), key_text.as_bytes())?;
+    }
+    package::install_config(text)?;
+    package::start_once_with(options)?;
+    print_line(format!("The server runs at {}.", settings.member.http))
+}
+
+/// Never starts the service, which may be stopped for good, as before a restore.
+fn update_config(text: &str, installed: &str) -> Result<(), Exit> {
+    if package::systemctl("is-active").is_err() {
+        eprintln!(
+            "tenure: warning: the service does not run. Unless it is stopped on purpose, run `systemctl enable --now tenure`"
+        );
+    }
+    if text == installed {
+        return print_line("no changes");
+    }
+    package::install_config(text)?;
+    print_line(format!(
+        "Updated {CONFIG}. The server reads it at its next start."
+    ))
 }
 
 impl SetupArgs {
-    const fn is_first_start(&self) -> bool {
-        self.bootstrap || self.invite.is_some() || self.restore.is_some()
+    /// For a server that has data.
+    fn refuse_first_start(&self, has_trial_config: bool) -> Result<(), Exit> {
+        let creates_data = self.bootstrap || self.invite.is_some() || self.restore.is_some();
+        if has_trial_config && creates_data {
+            return Err(Exit::config(format!(
+                "{DATA} has the data of another server than the trial server. To start that server, leave out \
+                 --bootstrap, --join and --restore"
+            )));
+        }
+        if !has_trial_config && (creates_data || self.listen.is_some()) {
+            return Err(Exit::config(format!(
+                "this server is already set up: {CONFIG} is edited, and {DATA} belongs to a cluster. \
+                 Leave out --listen, --bootstrap, --join and --restore, which are only for the first start"
+            )));
+        }
+        Ok(())
     }
 
     fn config_text(&self, installed: &str) -> Result<String, Exit> {
@@ -149,8 +193,8 @@ impl SetupArgs {
             )
         } else if !self.bootstrap {
             return Err(Exit::config(
-                "this server is new, or its disk is lost or not mounted: add --join and --invite to join a cluster, \
-                 or --restore. Add --bootstrap only if the cluster has never run",
+                "this server is new, or its disk is lost or not mounted: mount the disk, or add the --join and --invite \
+                 that `tenure member replace` or `tenure member invite` prints. Add --bootstrap only if the cluster has never run",
             ));
         } else if matches!(&settings.origin, ClusterSource::Listed(it) if it.members().len() > 1) {
             String::new()

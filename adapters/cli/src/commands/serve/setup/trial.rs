@@ -20,14 +20,17 @@ pub(super) const CONFIG_TEXT: &str = include_str!("../../../../../packaging/debi
 /// It is inside the data directory, which may be a volume of its own.
 const SET_ASIDE: &str = "set-aside";
 
+fn settings() -> Result<Settings, Exit> {
+    Settings::parse(CONFIG_TEXT, Path::new(CONFIG)).map_err(Exit::config)
+}
+
+pub(super) fn has_data_of_another_server() -> Result<bool, Exit> {
+    Ok(package::has_data()
+        && !tenure_server::is_lone_founder(&settings()?).map_err(Exit::config)?)
+}
+
 pub(super) async fn stop_and_set_aside() -> Result<(), Exit> {
-    let settings = Settings::parse(CONFIG_TEXT, Path::new(CONFIG)).map_err(Exit::config)?;
-    let own = &settings.member;
-    if package::has_data() && !tenure_server::is_lone_founder(&settings).map_err(Exit::config)? {
-        return Err(Exit::config(format!(
-            "{DATA} has the data of another server than the trial server: put that server's settings into {CONFIG}"
-        )));
-    }
+    let own = &settings()?.member;
     let in_use = Exit::refused(format!(
         "locks are held at the trial server: release them, and repeat this command. `tenure ls --endpoints {}` lists them",
         own.client
