@@ -108,6 +108,51 @@ fn rotate_with_kills_after(write_counts: &[usize]) {
 }
 
 #[test]
+fn the_advice_of_a_rotation_ends_it_at_each_level() {
+    for level in ["5", ""] {
+        let machines = Machines::Loopback(Vec::new());
+        let mut groups = Groups::without_servers(machines, tenure(), &["--require-keys"]);
+        groups.max_level = level;
+        let groups = groups.with_home();
+        let key = groups.operate(HOME, "user add ci --allow lock+*").0;
+        let mut job = groups.command(tenure(), HOME, "lock a -- true");
+        assert!(
+            job.env("TENURE_API_KEY", key.trim())
+                .status()
+                .expect("it runs")
+                .success()
+        );
+        groups.rotate(HOME, "new.key");
+        groups.operate(HOME, "user key ci");
+        let output = groups.rotate(HOME, "new.key");
+        let advice = output
+            .split("`tenure ")
+            .nth(1)
+            .and_then(|rest| rest.split('`').next());
+        groups.operate(HOME, advice.expect(&output));
+        groups.finish_rotation("new.key");
+    }
+}
+
+#[test]
+fn each_invitation_during_a_rotation_says_that_the_key_must_be_copied() {
+    let mut groups = Groups::home_only(&["--require-keys"]);
+    groups.add_two_home_servers();
+    let says_so = |groups: &Groups, line| groups.operate(HOME, line).1.contains("copy token.key");
+    assert!(!says_so(&groups, "member invite"));
+    assert!(groups.rotate(HOME, "new.key").contains(UNFINISHED));
+    groups.servers[2].kill();
+    let list = groups.operate(HOME, "member ls").0;
+    let row = list
+        .lines()
+        .find(|row| row.contains(&groups.http(2).to_string()));
+    let replace = format!("member replace {}", &row.expect("it is listed")[..1]);
+    for line in ["member invite", &replace, "group invite perth --count 1"] {
+        assert!(says_so(&groups, line), "{line}");
+    }
+}
+
+#[test]
 fn of_two_rotations_at_once_one_takes_effect() {
     let groups = Groups::start(&["--require-keys"], 1);
     let start = |file| {

@@ -4,8 +4,9 @@ use crate::args::{ConfigEditArgs, ServiceArgs, ServiceOutputArgs, parse_duration
 use crate::commands::admin::config_change::{
     change_config_and_print, print_config_change, send_config_change, split_settings,
 };
-use crate::commands::admin::member::join_command::JoinCommand;
+use crate::commands::admin::member::join_command::{JoinCommand, warn_if_key_is_not_sent};
 use crate::connect::all_zones::get_when_served;
+use crate::connect::cluster_status::ClusterState;
 use crate::connect::http::{self, percent_encode};
 use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
@@ -269,5 +270,7 @@ async fn invite_founders(
         line.placeholders,
         name = terminal_safe_text(name)
     );
+    let home = Vec::from_iter(home.into_iter().map(str::to_owned));
+    warn_if_key_is_not_sent(&ClusterState::fetch(&home).await.unwrap_or_default());
     Ok(())
 }

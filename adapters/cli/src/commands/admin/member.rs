@@ -12,7 +12,7 @@ use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
 use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};
 use crate::output::table::TablePrinter;
-use join_command::{JoinCommand, tls_invitation};
+use join_command::{JoinCommand, tls_invitation, warn_if_key_is_not_sent};
 use serde_json::Value;
 use std::time::Duration;
 use tenure_client::codes;
@@ -110,17 +110,6 @@ async fn recommend_token_key_rotation(gone: u64, service: &ServiceArgs) {
     }
 }
 
-/// The HTTP addresses of the members that run and can admit a server. If they don't tell, all known
-/// addresses.
-async fn join_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
-    let known = http::discover_addresses(service).await?;
-    ingress::require_direct_connection(&known)?;
-    let state = ClusterState::fetch(&known).await.unwrap_or_default();
-    let running = state.servers.into_iter().filter(|it| it.status.is_some());
-    let running = Vec::from_iter(running.map(|it| it.http));
-    Ok(if running.is_empty() { known } else { running })
-}
-
 /// Prints invitations. With TLS one is all that a new machine needs, so this prints the command that
 /// joins it.
 async fn issue_invitations(
@@ -129,8 +118,17 @@ async fn issue_invitations(
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
     warn_of_unitless_ttl(&form);
-    let addresses = join_addresses(service).await?;
-    let at = Vec::from_iter(addresses.iter().map(String::as_str));
+    let known = http::discover_addresses(service).await?;
+    ingress::require_direct_connection(&known)?;
+    let servers = ClusterState::fetch(&known).await.unwrap_or_default();
+    let running = servers
+        .servers
+        .iter()
+        .filter(|server| server.status.is_some());
+    let mut at = Vec::from_iter(running.map(|server| server.http.as_str()));
+    if at.is_empty() {
+        at.extend(known.iter().map(String::as_str));
+    }
     let mut has_tls = true;
     for _ in 0..count {
         let invited =
@@ -149,6 +147,7 @@ async fn issue_invitations(
             line.command, line.placeholders
         );
     }
+    warn_if_key_is_not_sent(&servers);
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! The command with which an invited server joins the cluster.
 
+use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
 use crate::output::text::join_with;
 use tenure_core::base::value_parsers::{Address, Invitation};
@@ -15,6 +16,19 @@ pub(crate) struct JoinCommand {
 /// The invitation with this secret, if the cluster uses TLS.
 pub(super) fn tls_invitation(secret: &str) -> Option<Invitation> {
     Invitation::parse(secret).filter(|it| credentials::is_cluster_authority_id(it.ca_digits()))
+}
+
+/// Servers do not send their token keys during a rotation, so a new server needs a copy.
+pub(crate) fn warn_if_key_is_not_sent(servers: &ClusterState) {
+    if servers
+        .up_servers()
+        .any(|(_, status)| status.rotation.is_some())
+    {
+        eprintln!(
+            "tenure: the token key is being rotated, so an invited server does not receive it. Before you start the new \
+             server, copy token.key from a running server into its data directory, or give the copy to --token-key"
+        );
+    }
 }
 
 impl JoinCommand {

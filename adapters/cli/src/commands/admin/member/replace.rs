@@ -1,6 +1,6 @@
 //! `member replace ID`: gives the role and the location of a server to a new one.
 
-use super::join_command::JoinCommand;
+use super::join_command::{JoinCommand, warn_if_key_is_not_sent};
 use super::liveness::is_member_connected;
 use super::{add_member, remove_member};
 use crate::args::ConfigEditArgs;
@@ -108,6 +108,7 @@ async fn replace_by_invitation(
          With a configuration file, keep only --join and --invite, and add --config FILE{in_file}",
         line.placeholders
     );
+    warn_if_key_is_not_sent(&servers);
     Ok(())
 }
 

@@ -21,7 +21,8 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::clock;
 use tenure_server::RotationStage::{self, Added, Dropped, Swapped, Unchanged};
-use tenure_server::bodies::{StatusBody, UserBody, UsersBody};
+use tenure_server::bodies::{KeyBody, StatusBody, UserBody, UsersBody};
+use tenure_server::console::shell_quote;
 use tenure_server::{RootAccess, TokenKeyLocation, token_key};
 
 /// A server of any group.
@@ -72,13 +73,10 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
     rotation.advance(Swapped, &servers, timeout).await?;
     let users = http::get_from_any(&home, timeout, "/v1/users").await?;
     let mut obstacles = Vec::from_iter(locked_out_users_message(&users));
-    obstacles.extend(
-        read_body::<UsersBody>(&users)?
-            .users
-            .iter()
-            .flat_map(old_keys_in_use_messages),
-    );
     servers = fetch_servers(&home, timeout).await?;
+    for user in read_body::<UsersBody>(&users)?.users {
+        obstacles.extend(old_keys_in_use_messages(&user, &servers));
+    }
     if !args.lose_locks {
         obstacles.extend(rotation.describe_old_tokens(&servers));
     }
@@ -224,17 +222,29 @@ impl Rotation {
 }
 
 /// That one client of a user has a new API key does not mean that all have it. Only the operator knows.
-fn old_keys_in_use_messages(user: &UserBody) -> Vec<String> {
-    let old = user
-        .api_keys
-        .iter()
-        .filter(|it| it.old && !it.revoked && it.remaining_ms > 0);
-    Vec::from_iter(old.filter_map(|key| {
+fn old_keys_in_use_messages(user: &UserBody, servers: &[Server]) -> Vec<String> {
+    let has_level_6 =
+        |server: &Server| server.status.level >= Some(Level::VERSION_0_5.get().into());
+    let describe = |key: &KeyBody| {
+        let cure = match servers.iter().all(has_level_6) {
+            true => format!(
+                "when all its clients have a new one, run `tenure user rm-key {}`",
+                key.hash
+            ),
+            false => format!(
+                "run `tenure user key {} --only`, which ends all its keys at once, and give its clients the new one. \
+                 To remove only the old key, finish the upgrade first",
+                shell_quote::quote(&user.user)
+            ),
+        };
+        let idle = format_duration(key.idle_ms?);
         Some(format!(
-            "a client of {} last used an old API key {} ago: when all its clients have a new one, run `tenure user rm-key {}`",
-            user.user, format_duration(key.idle_ms?), key.hash
+            "a client of {} last used an old API key {idle} ago: {cure}",
+            user.user
         ))
-    }))
+    };
+    let is_old = |key: &&KeyBody| key.old && !key.revoked && key.remaining_ms > 0;
+    Vec::from_iter(user.api_keys.iter().filter(is_old).filter_map(describe))
 }
 
 impl Server {
