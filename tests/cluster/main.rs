@@ -35,6 +35,7 @@ mod member_list;
 mod membership;
 mod metrics;
 mod operator_mistakes;
+mod operator_slips;
 mod oracle;
 mod overload;
 mod partition;
