@@ -287,7 +287,27 @@ fn a_label_that_is_overwritten_during_a_run_is_set_again_or_reported() {
     assert!(apply_overwritten_label(&cluster, usize::MAX).contains(WARNING));
     cluster.operate(HOME, "label phone os=12");
     assert!(!apply_overwritten_label(&cluster, 2).contains(WARNING));
-    assert!(cluster.export().contains("os=14"));
+    assert!(cluster.export().contains("os=\"14\""));
+}
+
+#[test]
+fn what_others_add_during_a_run_is_not_pruned() {
+    let cluster = Groups::home_only(&[]);
+    let changes = ["user add bob", "label phone battery=9", "label tablet os=1"];
+    for (os, change) in (1..).zip(changes) {
+        let file = format!("zones.default.labels.phone = 'os={os}'{END}");
+        let line = cluster.apply_line(file, "--prune");
+        let mut has_changed = false;
+        let mut export = None;
+        gate::Gate::before(&cluster).run(&cluster, &line, |is_change| {
+            if std::mem::replace(&mut has_changed, is_change) && !is_change && export.is_none() {
+                cluster.operate(HOME, change);
+                export = Some(cluster.export());
+            }
+            gate::Verdict::Pass
+        });
+        assert_eq!(Some(cluster.export()), export);
+    }
 }
 
 #[test]

@@ -15,10 +15,8 @@ use execute::borrow_pairs;
 use file::StateFile;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Duration;
 use target_state::{PruneArgs, Target};
 use tenure_client::codes;
-use tenure_rt::clock;
 
 pub(crate) mod api_key;
 mod capacity;
@@ -27,6 +25,7 @@ mod connection;
 mod execute;
 pub(crate) mod export;
 mod file;
+mod overwritten;
 mod plan;
 mod state;
 mod target_state;
@@ -35,9 +34,7 @@ mod trust;
 mod values;
 
 /// How often one run makes a plan, if others change the cluster meanwhile.
-const PLANS_MAX: usize = 8;
-/// The longest pause before another plan.
-const PAUSE_MAX: Duration = Duration::from_secs(5);
+const PLANS_MAX: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct ApplyArgs {
@@ -71,22 +68,18 @@ async fn apply(args: &ApplyArgs) -> Result<ExitCode, Exit> {
         }
     }
     let mut connection = Connection::to_home(&args.service).await?;
-    // How long the last plan took, if all its steps were executed.
-    let mut executed_in = None;
     for _ in 0..PLANS_MAX {
         let mut cluster = Cluster::read(&mut connection).await?;
         for zone in args.prune.zones() {
             cluster.read_zone_use(zone, &mut connection).await?;
         }
         let target = Target::decide(&file, &cluster, &args.prune)?;
-        let steps = plan::plan(cluster.state(), target.state());
-        match executed_in {
-            Some(_) if steps.is_empty() => return succeed("applied"),
-            Some(duration) => let_other_client_finish(duration).await?,
-            None => target.print_warnings(),
+        for warning in target.warnings() {
+            eprintln!("tenure: warning: {warning}");
         }
+        let steps = plan::plan(cluster.state(), target.state());
         if steps.is_empty() {
-            return succeed("no changes");
+            return print_line("no changes").map(|()| ExitCode::SUCCESS);
         }
         capacity::check(&cluster, target.state())?;
         if !args.dry_run {
@@ -99,46 +92,23 @@ async fn apply(args: &ApplyArgs) -> Result<ExitCode, Exit> {
             return Ok(ExitCode::FAILURE);
         }
         confirm_deletion(&borrow_pairs(&settings), &args.service).await?;
-        let began = clock::now();
         match execute::execute(&steps, &cluster, &mut connection).await {
-            Err(exit) if is_plan_outdated(&exit) => {
-                eprintln!("tenure: {exit}; comparing again");
-                executed_in = None;
-            }
+            Err(exit) if is_plan_outdated(&exit) => eprintln!("tenure: {exit}; comparing again"),
             Err(mut exit) => {
                 exit.message += "; the changes before it are saved, and another run continues";
                 return Err(exit);
             }
-            Ok(()) if steps.iter().all(|step| step.item.is_in_config()) => {
-                return succeed("applied");
+            Ok(executed) => {
+                if !steps.iter().all(|step| step.item.is_in_config()) {
+                    overwritten::set_again(&file, &args.prune, executed, &mut connection).await?;
+                }
+                return print_line("applied").map(|()| ExitCode::SUCCESS);
             }
-            // Nothing keeps another run from overwriting labels and limits, so they are compared again.
-            Ok(()) => executed_in = Some(clock::now().since(began)),
         }
-    }
-    // Devices may report their state by labels all the time. That must not fail a run.
-    if executed_in.is_some() {
-        eprintln!(
-            "tenure: warning: another client keeps changing labels or limits, so some may differ from the file"
-        );
-        return succeed("applied");
     }
     let reason =
         "the configuration keeps changing: see `tenure config history`, and run this again";
     Err(Exit::new(Code::NoService, reason).mark_has_reason())
-}
-
-fn succeed(result: &str) -> Result<ExitCode, Exit> {
-    print_line(result).map(|()| ExitCode::SUCCESS)
-}
-
-/// Pauses for a random time, so that of two runs one ends before the other goes on.
-async fn let_other_client_finish(last_plan: Duration) -> Result<(), Exit> {
-    eprintln!("tenure: another client has changed the cluster meanwhile; applying the difference");
-    let longest = (last_plan * 4).min(PAUSE_MAX);
-    let share = getrandom::u32().map_err(Exit::system)?;
-    clock::sleep(longest * share / u32::MAX).await;
-    Ok(())
 }
 
 /// Another client came first, or an earlier attempt whose answer was lost.

@@ -12,6 +12,8 @@ use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
 use crate::output::text::join_with;
 use std::io::Write as _;
+use std::time::Duration;
+use tenure_rt::clock;
 use tenure_server::console::progress::ProgressLine;
 use tenure_server::console::stderr_writer::StderrWriter;
 
@@ -20,6 +22,13 @@ struct Requests {
     method: &'static str,
     path: String,
     forms: Vec<Fields>,
+}
+
+/// A plan whose steps were all executed.
+pub(super) struct Executed {
+    /// The last change of the configuration at that time.
+    pub(super) change: u64,
+    pub(super) duration: Duration,
 }
 
 /// The servers refuse these steps to a caller who has signed in, but only after the earlier ones.
@@ -54,7 +63,8 @@ pub(super) async fn execute(
     steps: &[Step<'_>],
     cluster: &Cluster,
     connection: &mut Connection,
-) -> Result<(), Exit> {
+) -> Result<Executed, Exit> {
+    let began = clock::now();
     let mut change = cluster.change()?;
     let by = operator_name();
     let mut progress = ProgressLine::new_if_terminal();
@@ -87,7 +97,8 @@ pub(super) async fn execute(
             }
         }
     }
-    Ok(())
+    let duration = clock::now().since(began);
+    Ok(Executed { change, duration })
 }
 
 pub(super) fn borrow_pairs(fields: &Fields) -> Vec<(&str, &str)> {

@@ -112,10 +112,8 @@ impl<'a> Target<'a> {
         &self.state
     }
 
-    pub(super) fn print_warnings(&self) {
-        for warning in &self.warnings {
-            eprintln!("tenure: warning: {warning}");
-        }
+    pub(super) fn warnings(&self) -> &[String] {
+        &self.warnings
     }
 
     fn warn(&mut self, item: &Item, text: &str) {

@@ -8,7 +8,6 @@ use crate::commands::admin::apply::state::{Item, State, key_expiry};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use std::collections::BTreeSet;
-use tenure_core::config::Verb;
 
 impl Target<'_> {
     pub(super) fn check_last_keys(&self) -> Result<(), Exit> {
@@ -28,17 +27,11 @@ impl Target<'_> {
             }
             *is_foreign.get_or_insert(true) &= !self.cluster.has_token_key_of(id);
         }
-        let admin = self.cluster.state().keys().find_map(|item| match item {
-            Item::Permission { user, text, .. } if text == Verb::Admin.name() => {
-                locked_out.get(user)
-            }
-            _ => None,
-        });
-        match admin.filter(|_| is_foreign == Some(true)) {
-            Some(admin) => Err(Exit::config(format!(
-                "all keys in the file belong to another token key, and --prune would remove the last key of the admin \
-                 {}: apply this cluster's file, or remove those keys from the file",
-                terminal_safe_text(admin)
+        match locked_out.first().filter(|_| is_foreign == Some(true)) {
+            Some(user) => Err(Exit::config(format!(
+                "all keys in the file belong to another token key, and --prune would remove the last key of {}: apply \
+                 this cluster's file, or remove those keys from the file",
+                terminal_safe_text(user)
             ))),
             None => Ok(()),
         }
