@@ -136,6 +136,7 @@ def check_new_system(network: Network, packages: Path) -> None:
     two.execute("cp trial.toml /etc/tenure/tenure.toml")
     assert_refused(two, f"{join} --listen {two.address}", "leave out --bootstrap")
     assert_refused(two, f"--listen {two.address} --token-key outdated.key", "never overwritten")
+    assert_refused(two, f"--listen {two.address}:80", "journalctl")
     two.execute(f"tenure setup --listen {two.address} --token-key right.key")
     two.execute(f"tenure lock a {ROOT} -- true")
     assert two.execute("tenure setup") == "no changes\n"

@@ -73,6 +73,6 @@ elif verb == "is-active":
 elif verb == "is-enabled":
     print("enabled")
 else:
-    assert verb in ("start", "enable", "preset", "daemon-reload"), sys.argv
+    assert verb in ("start", "enable", "disable", "preset", "daemon-reload"), sys.argv
 if verb in ("start", "restart") and not running():
     start()

@@ -75,11 +75,9 @@ pub(crate) async fn run(args: &SetupArgs) -> Result<(), Exit> {
     // The cluster checks the key of a server that joins, so a failed join leaves none worth keeping.
     let replaces_key = key.is_some() && args.invite.is_some();
     let has_key = key_file.exists() && !(is_trial && key_file.starts_with(DATA)) && !replaces_key;
-    let is_key_lost = has_trial_config && !has_key && key.is_some();
-    if has_key || is_set_up && !is_key_lost {
+    if has_key || is_set_up {
         compare_token_keys(&settings, key.as_ref())?;
     }
-    let new_key = key.filter(|_| !has_key);
     if is_set_up {
         match tenure_server::check_data_fits_member_list(&settings) {
             Ok(()) | Err(StartError::DataInUse(_)) => {}
@@ -89,9 +87,13 @@ pub(crate) async fn run(args: &SetupArgs) -> Result<(), Exit> {
             return update_config(&text, &installed);
         }
         package::systemctl("stop")?;
-        return start_with(&text, &settings, new_key.as_ref(), "");
+        // After a failure, the same command must find the same state again.
+        return start_with(&text, &settings, "").or_else(|exit| {
+            package::install_config(&installed)?;
+            package::systemctl("disable").and(Err(exit))
+        });
     }
-    let options = args.serve_options(settings.clone(), has_key || new_key.is_some())?;
+    let options = args.serve_options(settings.clone(), has_key || key.is_some())?;
     let invitation = args.invite.as_deref().map(read_invitation).transpose()?;
     let backup = args.restore.as_ref().map(fs::File::open).transpose()?;
 
@@ -99,30 +101,24 @@ pub(crate) async fn run(args: &SetupArgs) -> Result<(), Exit> {
         true => trial::stop_and_set_aside().await?,
         false => package::systemctl("stop")?,
     }
+    if let Some(key) = key.filter(|_| !has_key) {
+        package::install_secret(key_file, token_key::to_file_text(&key).as_bytes())?;
+    }
     if let Some(invitation) = invitation {
         package::install_secret(Path::new(INVITATION_COPY), invitation.as_bytes())?;
     }
     if let Some(backup) = &backup {
         package::install_secret(Path::new(BACKUP_COPY), backup)?;
     }
-    let started = start_with(&text, &settings, new_key.as_ref(), &options);
+    let started = start_with(&text, &settings, &options);
     if backup.is_some() {
         fs::remove_file(BACKUP_COPY)?;
     }
     started
 }
 
-/// Installs the configuration `text` and a token key, and starts the service with `options`.
-fn start_with(
-    text: &str,
-    settings: &Settings,
-    key: Option<&Secrets>,
-    options: &str,
-) -> Result<(), Exit> {
-    if let Some(key) = key {
-        let key_text = token_key::to_file_text(key);
-        package::install_secret(settings.token_key.path(), key_text.as_bytes())?;
-    }
+/// Installs the configuration `text`, and starts the service with `options`.
+fn start_with(text: &str, settings: &Settings, options: &str) -> Result<(), Exit> {
     package::install_config(text)?;
     package::start_once_with(options)?;
     print_line(format!("The server runs at {}.", settings.member.http))
