@@ -49,13 +49,11 @@ slips! {
         HOSTS.into_iter().for_each(|host| site.write_own_address(host));
         restore_on_all_hosts_at_once(site);
     };
-    restore_on_two_hosts_that_both_wait_for_a_third: |site| {
-        site.signal(3, Signal::STOP);
-        [1, 2].into_iter().for_each(|host| site.lose_disk(host));
-        [1, 2].into_iter().for_each(|host| site.serve(host, "--restore backup"));
-        let outputs = [1, 2].map(|host| site.settle(host).err().unwrap_or_default());
-        assert!(outputs.concat().contains("is restoring a backup too"), "{outputs:?}");
-        site.stop(3);
+    restore_on_two_hosts: restore_on_two_hosts_that_wait_for_the_third;
+    restore_on_two_hosts_with_a_new_key_each: |site| {
+        site.copy_from(&Site::start(), "token.key", "token-2.key");
+        restore_on_two_hosts_that_wait_for_the_third(site);
+        site.stop_all();
     };
     restore_on_one_host_after_the_other: |site| {
         restore_on_the_first_host(site);
@@ -96,6 +94,17 @@ slips! {
         site.serve(1, "--restore backup");
         assert_eq!(site.settle(1), Ok(()));
         site.assert_exits(3, "was restored from a backup");
+    };
+    restore_beside_observers_of_the_only_voter: |site| {
+        for host in [2, 3] {
+            site.operate(1, &format!("member demote {host}"));
+            site.wait_for_voters(4 - host);
+        }
+        site.lose_disk(1);
+        site.wait_until_leaderless(3);
+        site.serve(1, "--restore backup");
+        assert_eq!(site.settle(1), Ok(()));
+        [2, 3].into_iter().for_each(|host| site.stop(host));
     };
 
     replace_the_wrong_server: |site| {
@@ -160,7 +169,7 @@ slips! {
     };
     prune_with_a_foreign_file_of_other_users: |site| {
         site.write_users("foreign.toml", &[("boss", &Site::start().admin_entry())]);
-        site.assert_refused(1, "apply foreign.toml --prune", "the last key of the admin ops");
+        site.assert_refused(1, "apply foreign.toml --prune", "the last key of ops");
     };
 }
 
@@ -173,6 +182,21 @@ fn restore_on_all_hosts_at_once(site: &mut Site) {
     let refused =
         Vec::from_iter(refused.filter(|text| text.contains("the backup is not restored")));
     assert!(refused.len() >= 2, "{refused:?}");
+}
+
+/// Both are still asking the paused host when they ask each other.
+fn restore_on_two_hosts_that_wait_for_the_third(site: &mut Site) {
+    site.signal(3, Signal::STOP);
+    [1, 2].into_iter().for_each(|host| site.lose_disk(host));
+    [1, 2]
+        .into_iter()
+        .for_each(|host| site.serve(host, "--restore backup"));
+    let outputs = [1, 2].map(|host| site.settle(host).err().unwrap_or_default());
+    assert!(
+        outputs.concat().contains("is restoring a backup too"),
+        "{outputs:?}"
+    );
+    site.stop(3);
 }
 
 fn restore_on_the_first_host(site: &mut Site) {

@@ -1,6 +1,7 @@
 //! The HTTP listener, and the limits of its connections.
 
 use crate::api::router::Router;
+use crate::client::RESTORING;
 use crate::client::groups::GroupNetwork;
 use crate::context::{AppState, SnapshotPath, WAIT_MARGIN};
 use crate::handlers::health::readiness_monitor::{self, OnReadiness};
@@ -252,8 +253,8 @@ async fn handshake_and_serve(
     }
 }
 
-/// Answers a [`PLAIN_PROBE`] with the status alone, and closes the connection, so that no other
-/// request is served without TLS.
+/// Answers a [`PLAIN_PROBE`] without a body, and closes the connection, so that no other request is served
+/// without TLS. A server with another token key learns only here that this one restores a backup.
 async fn answer_plaintext_probe(stream: Stream, router: Router) -> io::Result<()> {
     let caller = stream.peer_identity().clone();
     let service = service_fn(move |mut request: Request<IncomingBody>| {
@@ -261,9 +262,12 @@ async fn answer_plaintext_probe(stream: Stream, router: Router) -> io::Result<()
         let source = Source::new(caller.clone(), None);
         let answer = router.clone().serve(request.map(Body::new), source);
         async {
-            let status = answer.await.status();
+            let answer = answer.await;
             let mut bare = Response::new(String::new());
-            *bare.status_mut() = status;
+            *bare.status_mut() = answer.status();
+            if let Some(cluster) = answer.headers().get(RESTORING) {
+                bare.headers_mut().insert(RESTORING, cluster.clone());
+            }
             Ok::<_, Infallible>(bare)
         }
     });

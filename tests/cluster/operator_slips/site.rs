@@ -194,7 +194,9 @@ impl Site {
 
     pub(super) fn wait_until_leaderless(&self, host: usize) {
         wait_until("it has no leader", || {
-            !self.try_operate(host, "doctor").1.contains(" leads")
+            self.try_operate(host, "doctor")
+                .1
+                .contains("no server leads")
         });
     }
 
@@ -222,6 +224,13 @@ impl Site {
     pub(super) fn stop(&mut self, host: usize) {
         self.members.kill(host);
         self.running.retain(|other| *other != host);
+    }
+
+    pub(super) fn stop_all(&mut self) {
+        self.running
+            .clone()
+            .into_iter()
+            .for_each(|host| self.stop(host));
     }
 
     pub(super) fn lose_disk(&mut self, host: usize) {

@@ -14,7 +14,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{NodeId, TraceId};
-use tenure_core::config::{Config, Member, SharedConfig};
+use tenure_core::config::{Config, Member, Role, SharedConfig};
 use tenure_core::node::input::ClientRequest;
 use tenure_core::node::output::{Failure, Reply};
 use tenure_rt::clock::{self, millis};
@@ -75,8 +75,8 @@ documents! {
         change: u64 = config.shared().version().change.get(),
         hash: String = format_config_hash(config.shared().version()),
         epoch: u64 = config.shared().epoch().get(),
-        /// The number of members that vote.
-        voters?: Option<usize> = Some(config.shared().membership().seats().len()),
+        /// It is the only member that votes, so it needs no other server to lead.
+        sole_voter?: bool = config.quorum() == 1 && config.shared().member(config.me()).is_some_and(|own| own.role == Role::Voter),
         /// The cluster has two voters, and was built with more.
         voter_missing?: bool = is_voter_missing(state, config.shared()),
         decided: u64 = numbers.integer_value("tenure_log_decided_slot"),

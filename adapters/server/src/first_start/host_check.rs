@@ -48,7 +48,11 @@ async fn ask(dialer: &Dialer, address: SocketAddr, host: &str) -> Option<HostAns
     // A server also answers this without TLS, without a credential, and at its limit of connections.
     let request = HttpRequest::get("/readyz");
     let readiness = Download::start_at(&Dialer::PLAIN, address, host, &request).await;
-    (readiness.ok()?.status() == 200).then_some(HostAnswer::Ready)
+    let readiness = readiness.ok()?;
+    match readiness.status() {
+        200 => Some(HostAnswer::Ready),
+        _ => readiness.restored_cluster().map(HostAnswer::Restoring),
+    }
 }
 
 async fn ask_for_status(dialer: &Dialer, address: SocketAddr, host: &str) -> Option<HostAnswer> {
@@ -62,7 +66,7 @@ async fn ask_for_status(dialer: &Dialer, address: SocketAddr, host: &str) -> Opt
     let status: StatusBody = serde_json::from_value(answer.read_json().await.ok()?).ok()?;
     let cluster = ClusterId::from_hex(&status.cluster?)?;
     // A server that has just restored a backup answers before it has elected itself.
-    Some(match status.leader.is_some() || status.voters == Some(1) {
+    Some(match status.leader.is_some() || status.sole_voter {
         true => HostAnswer::WithLeader(cluster),
         false => HostAnswer::WithoutLeader(cluster),
     })

@@ -14,14 +14,18 @@ use tenure_server::client::send_to_host;
 
 const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Asks the hosts that are no members. Those of members have their own checks.
+/// Asks the hosts at which no member has answered.
 pub(super) async fn check_listed_hosts(servers: &ClusterState) -> Vec<Check> {
     let statuses = || servers.up_servers().map(|(_, status)| status);
     let Some(own) = statuses().find_map(home_cluster) else {
         return Vec::new();
     };
     let mut hosts = BTreeSet::from_iter(statuses().flat_map(|status| &status.other_hosts));
-    for server in &servers.servers {
+    for server in servers
+        .servers
+        .iter()
+        .filter(|server| server.status.is_some())
+    {
         hosts.remove(&server.http);
     }
     let start = |host: &String| spawn(check_host(host.clone(), own.clone()));
