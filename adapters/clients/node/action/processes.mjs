@@ -1,17 +1,14 @@
 // Finds the processes of this job in Linux's /proc. Other jobs may run on the machine as the same user.
 import { readFileSync, readdirSync, readlinkSync } from "node:fs";
+import { WorkerLog } from "./worker-log.mjs";
 
 /** @typedef {{ pid: number, parent: number, start: number }} Process The start time tells a reused ID apart. */
-/** @typedef {Process & { isMarked: boolean, isAction: boolean, outputFile?: string }} Entry */
+/** @typedef {Process & { isMarked: boolean, isAction: boolean, outputFile?: string, stepId?: string }} Entry */
 
 /** The runner's random mark on a job's processes (JobExtension.cs). Workflows may overwrite it with a constant. */
 const TRACKING_ID = /^github_[\da-f-]{36}$/;
 /** A container has no such mark. RUNNER_TEMP belongs to one runner, which has one job at a time. */
 const JOB_VARIABLES = ["RUNNER_TRACKING_ID", "RUNNER_TEMP", "GITHUB_RUN_ID", "GITHUB_RUN_ATTEMPT", "GITHUB_JOB"];
-/** The worker logs each step's condition before it starts the step (ConditionTraceWriter.cs, HostTraceListener.cs). */
-const CONDITION = /(?<=^\[[^\]\n]* INFO )(StepsRunner|CompositeActionHandler)\] (Evaluating:|Skipping step) .*/gm;
-/** A condition that names no status gets this prefix (PipelineTemplateConverter.cs). */
-const NEEDS_SUCCESS = /^\w+\] Evaluating: (success\(\)$|\(success\(\) && )/;
 
 /** Returns nothing if the process has ended or is another user's.
  * @type {(path: string, reader?: (path: string, encoding: "utf8") => string) => string | undefined} */
@@ -48,16 +45,23 @@ export class Work {
         this.#worker = TRACKING_ID.test(process.env["RUNNER_TRACKING_ID"] ?? "") ? worker : undefined;
     }
 
-    /** All of them, and the first process of the running step. Services from before the lock keep their children. */
+    /** All of them, and the IDs of the steps from before the lock. Such services keep their children. */
     find() {
         const all = this.#list();
         /** @type {(entry: Entry) => boolean} */
         const isOfWorker = ({ parent }) =>
             parent === this.#worker && (all.get(parent)?.start ?? Infinity) < this.#since;
         const processes = this.#trees(all, (it) => isOfWorker(it) || (it.isMarked && !all.get(it.parent)?.isMarked));
+        const earlier = [...all.values()].filter((it) => isOfWorker(it) && it.start <= this.#since);
+        return { processes, services: earlier.map(({ stepId }) => stepId) };
+    }
+
+    /** The first process of each running step.
+     * @param {Entry[]} processes */
+    stepsAmong(processes) {
         // What earlier steps have left behind is orphaned, and so has the renewer's parent.
         const parents = new Set([process.ppid, ...processes.map(({ pid }) => pid)]);
-        return { processes, step: processes.find((it) => isOfWorker(it) || !parents.has(it.parent)) };
+        return processes.filter(({ parent }) => parent === this.#worker || !parents.has(parent));
     }
 
     /** What is left of these processes, or has come from them. Each step has its own GITHUB_OUTPUT.
@@ -71,15 +75,26 @@ export class Work {
         );
     }
 
-    /** Whether a failure would have skipped the running step. Only the worker's log tells, if it can be read. */
-    isStepOrdinary() {
+    /** Only the worker's log tells, if it can be read.
+     * @type {(step?: Entry, services?: (string | undefined)[]) => boolean | undefined} */
+    isStepOrdinary(step, services = []) {
+        return this.#readLog(services)?.isStepOrdinary(step?.stepId);
+    }
+
+    /** Whether an ordinary step has left one of these processes behind.
+     * @type {(orphans: Entry[], services: (string | undefined)[]) => boolean | undefined} */
+    isAnyOrdinary(orphans, services) {
+        const log = orphans.length > 0 ? this.#readLog(services) : undefined;
+        return log && orphans.some(({ stepId }) => log.wasStepOrdinary(stepId));
+    }
+
+    /** @param {(string | undefined)[]} services */
+    #readLog(services) {
         if (!this.#worker) return undefined;
         const folder = `${this.#worker}/fd`;
         const files = read(folder, (path) => readdirSync(path).join())?.split(",");
         const log = files?.find((it) => /\/Worker_[\w-]+\.log$/.test(read(`${folder}/${it}`, readlinkSync) ?? ""));
-        const lines = (log && read(`${folder}/${log}`)?.match(CONDITION)) || [];
-        const outer = lines.filter((it) => it.startsWith("StepsRunner")).at(-1);
-        return outer ? NEEDS_SUCCESS.test(outer) && NEEDS_SUCCESS.test(lines.at(-1) ?? "") : undefined;
+        return log ? WorkerLog.parse(read(`${folder}/${log}`) ?? "", services) : undefined;
     }
 
     /** @type {(all: Map<number, Entry>, isRoot: (entry: Entry) => boolean) => Entry[]} */
@@ -105,7 +120,13 @@ export class Work {
             const isComparable = Boolean(this.#worker || (mounts && read(`${pid}/ns/mnt`, readlinkSync) === mounts));
             const isMarked = isComparable && names.every((name) => get(name) === process.env[name]);
             const isAction = Boolean(get("STATE_lock")?.includes('"stopFile":')); // a renewer or a post step
-            all.set(pid, { ...found, isMarked, isAction, outputFile: get("GITHUB_OUTPUT") });
+            all.set(pid, {
+                ...found,
+                isMarked,
+                isAction,
+                outputFile: get("GITHUB_OUTPUT"),
+                stepId: get("GITHUB_ACTION"),
+            });
         }
         return all;
     }

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { appendFileSync, existsSync, readFileSync, readdirSync } from "node:fs";
 import { EOL } from "node:os";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 
 const WORKER_CHECK_MS = 500;
 /** How often the action looks at files and processes that it waits for. */
@@ -53,13 +53,14 @@ export function failStep(error) {
 /**
  * Makes the running step fail, even if it exits with 0. The runner fails a step whose GITHUB_OUTPUT has a line that
  * sets nothing, and prints that line. It never reads the file of an earlier step again (FileCommandManager.cs).
+ * @param {string} [outputFile] That of one step. Without it, all running steps fail.
  */
-export function failRunningStep() {
+export function failRunningStep(outputFile = "set_output_") {
     try {
         const own = variable("GITHUB_OUTPUT");
         if (!existsSync(own)) return; // the folder may have passed to the runner's next job
         const folder = dirname(own);
-        for (const name of readdirSync(folder).filter((it) => it.startsWith("set_output_")))
+        for (const name of readdirSync(folder).filter((it) => it.startsWith(basename(outputFile))))
             appendFileSync(join(folder, name), `${EOL}Tenure fails this step, because the job has lost a lock${EOL}`);
     } catch (error) {
         console.error(`cannot fail the running step: ${messageOf(error)}`);

@@ -45,22 +45,31 @@ function processesOfStep(work, step, listed) {
 }
 
 /**
- * Also stops the ordinary steps that begin later: after `continue-on-error`, or a loss between two steps. If the
- * runner does not show their kind, all steps after a failed one count as cleaning up.
+ * Also stops the ordinary steps that begin later: after `continue-on-error`, beside a stopped background step, or
+ * after a loss between two steps. If the runner does not show their kind, all after a failed one count as cleaning up.
  * @param {Work} work
  * @param {{ killAt: number, hasFailed: boolean, isOver: () => boolean }} job Another lock may have failed it.
  */
 export async function stopWork(work, { killAt, hasFailed, isOver }) {
-    const isOrdinary = () => work.isStepOrdinary() ?? !hasFailed;
+    /** @type {Entry[]} */
+    let previous = [];
     for (let isFirst = true; isFirst || !isOver(); isFirst = false) {
-        const { processes, step } = work.find();
-        const isDue = (isFirst && !hasFailed) || isOrdinary(); // after `find`, as steps follow quickly
-        const spared = step && !isDue ? processesOfStep(work, step, processes) : [];
-        if (step && isDue) failRunningStep();
-        if (step && isRunning(step)) hasFailed = true;
+        const { processes, services } = work.find();
+        const steps = work.stepsAmong(processes);
+        /** A process shows no variables while it starts or ends, so one without an ID gets a second look.
+         * @type {(step: Entry) => boolean} */
+        const isKnown = ({ pid, stepId }) => Boolean(stepId) || previous.some((it) => it.pid === pid && !it.stepId);
+        /** Steps follow quickly, so the log is only about one that runs before and after it is read.
+         * @type {(step: Entry) => boolean} */
+        const isDue = (step) => isKnown(step) && (work.isStepOrdinary(step, services) ?? !hasFailed) && isRunning(step);
+        const due = isFirst && !hasFailed ? steps : steps.filter(isDue);
+        const spared = steps.flatMap((step) => (due.includes(step) ? [] : processesOfStep(work, step, processes)));
         const targets = processes.filter(({ pid }) => !spared.some((it) => it.pid === pid));
-        await terminate(work, targets, killAt);
-        do await setTimeout(CHECK_MS);
-        while (!isOver() && !isOrdinary());
+        for (const { outputFile } of due) if (outputFile || spared.length === 0) failRunningStep(outputFile);
+        if (due.some(isRunning)) hasFailed = true;
+        if (isFirst || due.length > 0 || (work.isAnyOrdinary(targets, services) ?? !hasFailed))
+            await terminate(work, targets, killAt);
+        previous = steps;
+        await setTimeout(CHECK_MS);
     }
 }

@@ -33,7 +33,7 @@ export function github(text) {
     return steps.map((step) => ({
         run: /run: (?:\|([^]*)|(.*))/.exec(step)?.slice(1).join(""),
         inputs: pairs(step.split("with:")[1] ?? "", /(?<name>[\w-]+): (?<value>\S+)/g),
-        condition: step.includes("!cancelled()") ? "unless-cancelled" : undefined,
+        condition: step.includes("!cancelled()") ? "!cancelled()" : undefined,
         continuesOnError: step.includes("continue-on-error: true"),
     }));
 }

@@ -11,6 +11,7 @@ import { Work, findProcess } from "../processes.mjs";
 import { stopWork } from "../stop.mjs";
 import { pathOf, removeJobs } from "./job.mjs";
 import { CHECKS, EXAMPLES, github, laterJob, verifyingJob } from "./examples.mjs";
+import { KINDS } from "./step-kinds.mjs";
 import { Workflow, setting, until } from "./workflow.mjs";
 
 /** @import { TestContext } from "node:test" */
@@ -39,7 +40,7 @@ const DEPLOY = { run: "deploy.sh" };
 const TOLERANT = { ...DEPLOY, continuesOnError: true };
 const FURTHER = { run: "further" };
 /** @type {Step} */
-const CLEAN_UP = { run: "echo yes >cleaned", condition: "always" };
+const CLEAN_UP = { run: "echo yes >cleaned", condition: "always()" };
 /** @type {Step} */
 const LONG_CLEAN_UP = { ...CLEAN_UP, run: `echo $$ >cleaning; until [ -e go ]; do sleep 0.2; done; ${CLEAN_UP.run}` };
 
@@ -307,6 +308,7 @@ function laterSteps() {
         for (const { outer, inner, isOrdinary } of [
             { outer: "(success() && (github.ref == 'main'))", isOrdinary: true },
             { outer: "(success() || failure())", isOrdinary: false },
+            { outer: "cancelled()", isOrdinary: false },
             { outer: "success()", inner: "success()", isOrdinary: true },
             { outer: "success()", inner: "always()", isOrdinary: false },
             { outer: "failure()", inner: "success()", isOrdinary: false },
@@ -316,6 +318,20 @@ function laterSteps() {
             assert.equal(work.isStepOrdinary(), isOrdinary, `${outer} ${inner}`);
         }
     });
+}
+
+function kindsOfSteps() {
+    for (const [kind, { before = [], during, after, finished }] of Object.entries(KINDS)) {
+        test(kind, async (t) => {
+            const { job, lock } = await newJob(t);
+            const steps = [...before, { inputs: { lock, ttl } }, ...(during ?? [TOLERANT]), ...after];
+            const { status } = await begin(job, ...steps);
+            await force(lock);
+            await status;
+            assert.equal(await job.post(), "failure");
+            assert.deepEqual(job.read("finished").split("\n").filter(Boolean).sort(), finished, job.read("log"));
+        });
+    }
 }
 
 /** The action may not signal the working process, and `sudo` is a script. */
@@ -334,7 +350,7 @@ function otherUsers() {
             await force(lock);
             assert.equal(await status, "failure");
             if (isAllowed) await until(() => !job.runs("working"));
-            else await job.play({ run: "until grep -q user temp/*.log; do sleep 0.2; done", condition: "always" });
+            else await job.play({ run: "until grep -q user temp/*.log; do sleep 0.2; done", condition: "always()" });
             await job.post();
             assert.equal(job.read("asked"), `-n kill -s KILL ${job.read("working")}`);
             assert.equal(/::warning::.*cannot stop/.test(job.read("log")), !isAllowed);
@@ -379,7 +395,7 @@ function modes() {
     test("a stopped job fails and does not release, although it ignores errors and cleans up", async (t) => {
         const { job, lock } = await newJob(t);
         const inputs = { lock, ttl, owner: "7", stop: "before-expiry" };
-        const { status } = await begin(job, { inputs }, TOLERANT, { run: "rm temp/*", condition: "always" });
+        const { status } = await begin(job, { inputs }, TOLERANT, { run: "rm temp/*", condition: "always()" });
         await harmlessOutage(job, lock);
         assert.equal(await status, "success");
         job.reconnect();
@@ -432,6 +448,6 @@ function endings() {
 }
 
 describe("a job that loses its lock", { concurrency: true, timeout: 240_000 }, () => {
-    for (const group of [modes, laterSteps, otherUsers, reach, neighbours, gaps, table, endings])
+    for (const group of [modes, laterSteps, kindsOfSteps, otherUsers, reach, neighbours, gaps, table, endings])
         describe(group.name, group);
 });

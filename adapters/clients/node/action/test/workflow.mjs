@@ -9,23 +9,30 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pipeline } from "node:stream";
 import { setTimeout } from "node:timers/promises";
+import { runInNewContext } from "node:vm";
 import { findProcess } from "../processes.mjs";
 import { FILE_COMMAND, INPUTS, pairs, pathOf, readPairs } from "./job.mjs";
 
 /** @import { Values } from "./job.mjs" */
 /**
  * @typedef {object} Step
- * @property {string} [run] A script. Without it, the step uses the action.
- * @property {Values} [inputs]
- * @property {"always" | "unless-cancelled"} [condition]
+ * @property {string} [run] A script.
+ * @property {Values} [inputs] Those of the action, which a step uses if it does nothing else.
+ * @property {Step[]} [composite] The steps of a composite action.
+ * @property {boolean} [waits] For all background steps, as at the end of a `parallel:` group.
+ * @property {string} [post] The script of its post step.
+ * @property {string} [id]
+ * @property {string} [condition] As the worker logs it.
  * @property {boolean} [continuesOnError]
+ * @property {boolean} [isBackground]
  */
 
-/** Runs each line as a child, and prints its exit code. At the end of its input it kills its own process group. */
-const WORKER = 'while IFS= read -r -d "" line; do (eval "$line") </dev/null >>log 2>&1; echo $?; done; kill -9 0';
+/** Runs each line. At the end of its input it kills its own process group. */
+const WORKER = 'while IFS= read -r -d "" line; do eval "$line"; done; kill -9 0';
 const WORKER_LOG = "Worker_20260101-000000-utc.log";
-/** As the worker logs them. */
-const CONDITIONS = { success: "success()", always: "always()", "unless-cancelled": "!cancelled()" };
+const BACKGROUND_SLOTS = 10;
+/** The worker's log has *** in its place. */
+export const SECRET = "hunter2";
 /** Notes its start. The first program of a job then works until its child ends. */
 const PROGRAM = `#!/bin/sh
 echo "\${0##*/}" >>begun
@@ -42,17 +49,31 @@ export async function until(isReached) {
     while (!isReached()) await setTimeout(100);
 }
 
+/** A logged condition is JavaScript, but for its strings and its case.
+ * @type {(condition: string, status: string) => boolean} */
+function evaluate(condition, status) {
+    const script = condition.toLowerCase().replace(/('[^']*')+/g, (text) => JSON.stringify(text.slice(1, -1)));
+    const checks = Object.fromEntries(["success", "failure", "cancelled"].map((it) => [it, () => status === it]));
+    const contains = (text = "", part = "") => text.includes(part);
+    return Boolean(runInNewContext(script, { ...checks, always: () => true, contains, env: { yes: "1", no: "" } }));
+}
+
 export class Workflow {
     #status = "success";
     #folder;
     #variables;
     #worker;
-    #codes;
+    #answers;
     #isConnected = true;
     /** @type {import("node:net").Socket[]} */
     #sockets = [];
-    /** @type {Values[]} */
+    /** @type {{ words: string[], variables: Values }[]} */
     #posts = [];
+    /** @type {Promise<boolean>[]} Whether each has passed. */
+    #background = [];
+    #freeSlots = BACKGROUND_SLOTS;
+    /** @type {((value?: unknown) => void)[]} */
+    #slotQueue = [];
 
     /** In a container, the action sees neither the worker nor its mark.
      * @param {string} root
@@ -80,7 +101,7 @@ export class Workflow {
         symlinkSync("/bin/bash", shell);
         const script = `exec 3>>${WORKER_LOG}; ${WORKER}`;
         this.#worker = spawn(shell, ["--norc", "-c", script], { cwd: this.#folder, env: {}, detached: true });
-        this.#codes = createInterface(this.#worker.stdout)[Symbol.asyncIterator]();
+        this.#answers = createInterface(this.#worker.stdout)[Symbol.asyncIterator]();
     }
 
     /** @param {string} name */
@@ -127,31 +148,33 @@ export class Workflow {
     /** Returns the job's status after these steps (StepsRunner.cs).
      * @param {Step[]} steps */
     async play(...steps) {
-        for (const { run, inputs, condition, continuesOnError } of steps) {
-            const isDue = condition
-                ? condition === "always" || this.#status !== "cancelled"
-                : this.#status === "success";
-            this.trace("StepsRunner", `Evaluating: ${CONDITIONS[condition ?? "success"]}`);
-            this.trace("StepsRunner", isDue ? "Starting the step." : "Skipping step due to condition evaluation.");
-            if (!isDue) continue;
-            if (run) await this.#step(["bash", "-ec", `${run}\n:`], {}, continuesOnError);
-            else await this.#action({ ...INPUTS, "job-total": "1", ...inputs });
+        for (const step of steps) {
+            const { id = `__run_${randomUUID()}`, condition = step.waits ? "always()" : "success()" } = step;
+            if (!this.#isDue("StepsRunner", condition, this.#status)) continue;
+            if (step.isBackground) {
+                await this.#queue(step, id);
+                continue;
+            }
+            this.trace("StepsRunner", "Starting the step.");
+            this.#finishStep(await (step.waits ? this.#wait() : this.#run(step, id)));
         }
         return this.#status;
     }
 
     /** Runs the post steps, and returns the job's status. */
     async post() {
-        this.trace("StepsRunner", "Evaluating: always()");
-        for (const variables of this.#posts.splice(0))
-            await this.#step([process.execPath, pathOf("post.mjs")], variables);
+        for (const { words, variables } of this.#posts.splice(0)) {
+            if (this.#isDue("StepsRunner", "always()", this.#status))
+                this.#finishStep(await this.#execute(words, variables));
+        }
         return this.#status;
     }
 
     /** Writes to the worker's log (HostTraceListener.cs).
      * @type {(source: string, message: string) => void} */
     trace(source, message) {
-        appendFileSync(this.path(WORKER_LOG), `[2026-01-01 00:00:00Z INFO ${source}] ${message}\n`);
+        const masked = message.replaceAll(SECRET, "***");
+        appendFileSync(this.path(WORKER_LOG), `[2026-01-01 00:00:00Z INFO ${source}] ${masked}\n`);
     }
 
     /** Only the first process of the step gets a signal. */
@@ -187,21 +210,105 @@ export class Workflow {
         return /** @type {import("node:net").AddressInfo} */ (proxy.address()).port;
     }
 
-    /** @param {Values} inputs */
-    async #action(inputs) {
+    /** @type {(source: string, condition: string, status: string) => boolean} */
+    #isDue(source, condition, status) {
+        const isDue = evaluate(condition, status);
+        this.trace(source, `Evaluating: ${condition}`);
+        this.trace(source, `Result: ${isDue}`);
+        if (!isDue) this.trace(source, "Skipping step due to condition evaluation.");
+        return isDue && this.#status !== "abandoned";
+    }
+
+    /** @param {boolean} hasPassed */
+    #finishStep(hasPassed) {
+        this.trace("StepsRunner", `Step result: ${hasPassed ? "" : "Failed"}`);
+        if (!hasPassed && this.#status === "success") this.#status = "failure";
+    }
+
+    /** The step's failure counts only when another waits for it (BackgroundStepCoordinator.cs).
+     * @type {(step: Step, id: string) => Promise<void>} */
+    async #queue(step, id) {
+        /** @type {(event: string) => void} */
+        const trace = (event) => this.trace("BackgroundStepCoordinator", `Background step '${id}' ${event}`);
+        const runInSlot = async () => {
+            trace("waiting for slot.");
+            if (this.#freeSlots-- <= 0) await new Promise((resolve) => this.#slotQueue.push(resolve));
+            trace("acquired slot.");
+            const hasPassed = await this.#run(step, id);
+            this.#freeSlots++;
+            this.#slotQueue.shift()?.();
+            trace(`completed with result: ${hasPassed ? "Succeeded" : "Failed"}`);
+            return hasPassed;
+        };
+        this.#background.push(runInSlot());
+        await this.#ask("echo"); // a step with a slot has started by then
+        trace("queued (slot will be acquired asynchronously).");
+    }
+
+    async #wait() {
+        const count = BACKGROUND_SLOTS - this.#freeSlots;
+        if (count > 0) this.trace("BackgroundStepCoordinator", `Waiting for ${count} background step(s)...`);
+        return (await Promise.all(this.#background.splice(0))).every(Boolean);
+    }
+
+    /** Returns whether it has passed. The steps of a composite action get the ID of the outermost.
+     * @type {(step: Step, id: string) => Promise<boolean>} */
+    async #run({ run, inputs, composite, post, continuesOnError = false }, id) {
+        const variables = { GITHUB_ACTION: id };
+        if (post) this.#posts.unshift({ words: ["bash", "-ec", post], variables });
+        if (run) return (await this.#execute(["bash", "-ec", `${run}\n:`], variables)) || continuesOnError;
+        if (composite) return (await this.#composite(composite, id)) || continuesOnError;
+        return this.#action({ ...INPUTS, "job-total": "1", ...inputs }, id);
+    }
+
+    /** It has a status of its own (CompositeActionHandler.cs).
+     * @type {(steps: Step[], id: string) => Promise<boolean>} */
+    async #composite(steps, id) {
+        let status = "success";
+        for (const step of steps) {
+            if (!this.#isDue("CompositeActionHandler", step.condition ?? "success()", status)) continue;
+            this.trace("CompositeActionHandler", "Starting: run");
+            const hasPassed = await this.#run(step, id);
+            this.trace("CompositeActionHandler", `Step result: ${hasPassed ? "" : "Failed"}`);
+            if (!hasPassed) status = "failure";
+        }
+        return status === "success";
+    }
+
+    /** @type {(inputs: Values, id: string) => Promise<boolean>} */
+    async #action(inputs, id) {
         assert.deepEqual(Object.keys(inputs), Object.keys(INPUTS));
         const variables = Object.fromEntries(
             Object.entries(inputs).map(([name, it]) => [`INPUT_${name.toUpperCase()}`, it]),
         );
+        variables["GITHUB_ACTION"] = id;
         const GITHUB_STATE = this.path("state");
         writeFileSync(GITHUB_STATE, "");
-        await this.#step([process.execPath, pathOf("main.mjs")], { ...variables, GITHUB_STATE });
-        this.#posts.unshift({ ...variables, STATE_lock: readPairs(GITHUB_STATE).lock ?? "" });
+        const hasPassed = await this.#execute([process.execPath, pathOf("main.mjs")], { ...variables, GITHUB_STATE });
+        variables["STATE_lock"] = readPairs(GITHUB_STATE).lock ?? "";
+        this.#posts.unshift({ words: [process.execPath, pathOf("post.mjs")], variables });
+        return hasPassed;
     }
 
-    /** @type {(words: string[], own: Values, continuesOnError?: boolean) => Promise<void>} */
-    async #step(words, own, continuesOnError) {
-        if (this.#status === "abandoned") return;
+    /** Returns the line that the worker prints for this command.
+     * @type {(command: string) => Promise<string>} */
+    async #ask(command) {
+        this.#worker.stdin.write(`${command}\0`);
+        return (await this.#answers.next()).value;
+    }
+
+    /** Returns the exit code, and leaves the worker free to start other steps meanwhile.
+     * @param {string} command */
+    async #executeBesideOthers(command) {
+        const pid = Number(await this.#ask(`${command} & echo $!`));
+        await until(() => !findProcess(pid));
+        return this.#ask(`wait ${pid}; echo $?`);
+    }
+
+    /** Returns whether it has passed.
+     * @type {(words: string[], own: Values) => Promise<boolean>} */
+    async #execute(words, own) {
+        if (this.#status === "abandoned") return false;
         const output = `temp/set_output_${randomUUID()}`;
         writeFileSync(this.path(output), "");
         const variables = Object.entries({
@@ -213,9 +320,9 @@ export class Workflow {
             GITHUB_OUTPUT: this.path(output),
         });
         const line = [...variables.map((it) => it.join("=")), ...words].map(quote).join(" ");
-        this.#worker.stdin.write(`echo $BASHPID >step; exec env ${line}\0`);
-        const { value: code } = await this.#codes.next();
-        const hasFailed = code !== "0" || this.read(output).replace(FILE_COMMAND, "").trim() !== "";
-        if (hasFailed && !continuesOnError && this.#status === "success") this.#status = "failure";
+        const command = `(echo $BASHPID >step; exec env ${line}) </dev/null >>log 2>&1`;
+        const isAlone = this.#freeSlots === BACKGROUND_SLOTS;
+        const code = await (isAlone ? this.#ask(`${command}; echo $?`) : this.#executeBesideOthers(command));
+        return code === "0" && this.read(output).replace(FILE_COMMAND, "").trim() === "";
     }
 }
