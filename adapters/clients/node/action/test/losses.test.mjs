@@ -1,6 +1,7 @@
 // Each way to run a job, by each way to lose its lock; and what the action stops. Only for Linux.
 // It needs the variables of action.test.mjs, and the program in TENURE.
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { mkdtempSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -334,6 +335,28 @@ function kindsOfSteps() {
     }
 }
 
+/** The log has an ordinary step beside or after the one that cleans up, which the first search finds in this state. */
+function races() {
+    const STATES = { "shows no ID yet": { stepId: undefined }, "has ended since": { start: -1, stepId: "ended" } };
+    for (const [state, changes] of Object.entries(STATES)) {
+        test(`a step that cleans up is spared if it ${state}`, async (t) => {
+            const child = spawn("sleep", ["300"]);
+            t.after(() => child.kill());
+            const found = findProcess(Number(child.pid)) ?? assert.fail();
+            const step = { ...found, isMarked: true, isAction: false, outputFile: "output", stepId: "cleaning" };
+            const helper = { ...step, pid: 2, parent: step.pid, start: -1 };
+            const work = new Work(found, undefined);
+            const find = t.mock.method(work, "find", () => ({ processes: [step, helper], services: [] }));
+            find.mock.mockImplementationOnce(() => ({ processes: [{ ...step, ...changes }, helper], services: [] }));
+            t.mock.method(work, "isStepOrdinary", (it = step) => it.stepId !== "cleaning");
+            const follow = t.mock.method(work, "follow", () => []);
+            await stopWork(work, { killAt: 0, hasFailed: true, isOver: () => find.mock.callCount() === 2 });
+            const followed = follow.mock.calls.map((call) => call.arguments.flat().length);
+            assert.deepEqual(followed, [1, 1], "it searched for processes to kill");
+        });
+    }
+}
+
 /** The action may not signal the working process, and `sudo` is a script. */
 function otherUsers() {
     const preload = `import fs from 'fs'; const { kill } = process;
@@ -448,6 +471,6 @@ function endings() {
 }
 
 describe("a job that loses its lock", { concurrency: true, timeout: 240_000 }, () => {
-    for (const group of [modes, laterSteps, kindsOfSteps, otherUsers, reach, neighbours, gaps, table, endings])
+    for (const group of [modes, laterSteps, kindsOfSteps, races, otherUsers, reach, neighbours, gaps, table, endings])
         describe(group.name, group);
 });

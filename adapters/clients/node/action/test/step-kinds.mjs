@@ -34,6 +34,8 @@ const withoutVariables = (text) => `exec env -i bash -c '${text}'`;
 const times = (count, step) => Array.from({ length: count }, () => step);
 
 const CLEANED = ["clean-up"];
+/** It outlasts a deployment that begins beside it. */
+const LONG_CLEAN_UP = cleanUp({ run: `${WORK}; ${script("clean-up")}` });
 const SERVICE = background({ run: "until [ -e finished ]; do sleep 0.2; done" });
 /** Its second step cleans up. */
 const COMPOSITE = { composite: [deploy({ continuesOnError: false }), cleanUp()] };
@@ -128,7 +130,7 @@ export const KINDS = {
         finished: CLEANED,
     },
     "a background step whose ID has the text of a secret": {
-        after: [background(deploy({ id: `to-${SECRET}` })), cleanUp({ run: `${WORK}; ${script("clean-up")}` }), WAIT],
+        after: [background(deploy({ id: `to-${SECRET}` })), LONG_CLEAN_UP, WAIT],
         finished: CLEANED,
     },
     "a parallel step without variables": {
@@ -159,7 +161,7 @@ export const KINDS = {
         finished: [...CLEANED, ...CLEANED],
     },
     "a step beside a composite action that cleans up": {
-        after: [background({ condition: "always()", composite: [{ run: "true" }, cleanUp()] }), deploy(), WAIT],
+        after: parallel(deploy(), { condition: "always()", composite: [LONG_CLEAN_UP] }),
         finished: CLEANED,
     },
 };
