@@ -35,9 +35,22 @@ def charge(cart):
     control.take("proceed").acquire().done()
 """
 FASTAPI = """
-from fastapi import Depends, FastAPI
+from fastapi import FastAPI
 app = FastAPI()
 EXAMPLE
+"""
+# Like a middleware with a timeout, which passes when the test says so.
+CANCELLING = """
+import asyncio
+
+async def app(scope, receive, send, inner=app):
+    if scope["type"] == "http":
+        request = asyncio.create_task(inner(scope, receive, send))
+        async with tenure.AsyncClient() as own:
+            await (await own.take("cancel").acquire()).done()
+            request.cancel()
+            await own.push("cancelled", "")
+        await asyncio.wait([request])
 """
 DJANGO = """
 from django.conf import settings
@@ -125,6 +138,20 @@ def test_fastapi_serves_more_waiters_than_it_has_threads() -> None:
             assert not client.take("events").acquire(blocking=False), "two charge at once"
             client.push("proceed", "")
         assert [request.result() for request in requests] == [200] * REQUESTS
+
+
+def test_fastapi_keeps_the_lock_of_a_cancelled_request_until_its_thread_ends() -> None:
+    write_application("fastapi", FASTAPI + CANCELLING)
+    with serving() as post:
+        post()
+        assert next_of("events") == "charging 7 locked"
+        client.push("cancel", "")
+        next_of("cancelled")
+        post()
+        while not client.inspect("cart/7").waiting:
+            assert not client.take("events").acquire(blocking=False), "two charge at once"
+        client.push("proceed", "")
+        assert next_of("events") == "charging 7 locked"
 
 
 def test_django_refuses_a_second_request_and_commits_under_the_lock() -> None:
