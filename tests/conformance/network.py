@@ -166,6 +166,11 @@ class Network:
         """How many connections are open."""
         return len(self._connections)
 
+    @property
+    def kept_by_client(self) -> int:
+        """How many of those the client has not closed. Unless silenced, the proxies notice that."""
+        return sum(not each.ends[-1].is_closing() for each in self._connections)
+
     def has_sent(self, text: bytes) -> bool:
         return text in b"".join(self.sent)
 

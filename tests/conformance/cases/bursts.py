@@ -1,13 +1,86 @@
 """Many tasks that use one client at once."""
 
-from api import until
-from scene import LONG, Scene
+import os
+import time
+from dataclasses import replace
 
-from .rules import alone, timed, tls_only
+from api import until
+from scene import LONG, Call, Client, Scene
+
+from .rules import alone, heavy, http_only, plain_only, timed, tls_only
 
 TASKS, WAITERS = 1500, 500
 # The turns need 64. The rest is for attempts that time out on a busy machine.
 SPARE_CONNECTIONS = 300
+TURNS = 32
+FIRST_TIMEOUT_SECONDS = 2
+
+
+async def at_once() -> bool:
+    return True
+
+
+def burst_of_free_locks(s: Scene, client: Client, tasks: int) -> Call:
+    return client.send("burst", prefix=f"{s.name}-", tasks=tasks, ttl_ms=LONG, wait_ms=LONG)
+
+
+async def sees_connections(client: Client, burst: Call, count: int) -> None:
+    async def are_open() -> bool:
+        assert not burst.is_answered, f"the client never had {count} connections"
+        return client.network.kept_by_client >= count
+
+    await until(are_open)
+
+
+@http_only
+@plain_only
+async def claims_for_free_locks_do_not_wait_for_earlier_answers(s: Scene) -> None:
+    s.avoid_kills()
+    client = await s.client()
+    await client.lock(s.name)
+    client.network.withhold_answers(at_once)
+    burst = burst_of_free_locks(s, client, 3 * TURNS)
+    await sees_connections(client, burst, 2 * TURNS)
+    client.network.mend()
+    assert (await burst).ok["finished"] == 3 * TURNS
+
+
+@heavy
+@http_only
+@tls_only
+async def handshakes_take_turns(s: Scene) -> None:
+    s.avoid_kills()
+    client = await s.client()
+    client.network.withhold_answers(at_once)
+    timeout = time.monotonic() + FIRST_TIMEOUT_SECONDS
+    burst = burst_of_free_locks(s, client, 2 * TURNS)
+    await sees_connections(client, burst, TURNS)
+    await s.view()  # so that further connections have time to arrive
+    assert client.network.accepted == TURNS or time.monotonic() > timeout, client.network.accepted
+    client.network.mend()
+    assert (await burst).ok["finished"] == 2 * TURNS
+
+
+@heavy
+@http_only
+@plain_only
+async def a_burst_with_slow_answers_leaves_files_for_the_program(s: Scene) -> None:
+    limit, for_the_program = 256, 32
+    s.avoid_kills()
+    usual = s.driver.client
+    limited = replace(usual, driver=["prlimit", f"--nofile={limit}", *usual.driver])
+    driver = await s.own_driver_of(limited, {})
+    client = await s.client_in(driver)
+    client.network.delay_answers(0.4)
+    burst = burst_of_free_locks(s, client, limit + TURNS)
+
+    async def has_ended() -> bool:
+        files = len(os.listdir(f"/proc/{driver.program.process.pid}/fd"))
+        assert files <= limit - for_the_program, files
+        return burst.is_answered
+
+    await until(has_ended, pause=0.05)
+    assert (await burst).ok["finished"] == limit + TURNS
 
 
 @alone

@@ -144,3 +144,22 @@ test("an absolute path that misses the client's zone is sent as it is, with one 
     assert.match(logger.warnings.join("\n"), /^.*zone default, not prod.*$/);
     assert.equal(seen.at(-1)?.url, "/v1/locks:write");
 });
+
+test("the connections of a crowd serve the next one", async (t) => {
+    const [size, events, suspend] = [300, new EventEmitter(), suspender(t)];
+    events.setMaxListeners(size);
+    const { urls, server } = await mock(t, async (_, count) => {
+        if (count === 1) suspend(10_000); // a slow answer gives later attempts the longest timeout
+        if ((count - 1) % size === 0) events.emit("complete");
+        else await once(events, "complete");
+        return GRANT;
+    });
+    let connections = 0;
+    server.on("connection", () => (connections += 1)).keepAliveTimeout = 0;
+    await using client = new Client({ urls });
+    const crowd = () => Promise.all(Array.from({ length: size }, () => client.push("q", "x")));
+    await client.push("q", "x");
+    await crowd();
+    await crowd();
+    assert.equal(connections, size);
+});

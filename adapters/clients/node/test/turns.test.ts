@@ -1,9 +1,15 @@
-// How many requests are under way, and in which order the others follow.
+// How many requests are under way without spare files, and in which order the others follow.
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
+import fs from "node:fs";
 import { type TestContext, test } from "node:test";
 import { Client } from "tenure";
 import { GRANT, WAITING, mock, problem, suspender } from "./mock.js";
+
+const { readFileSync } = fs;
+test.mock.method(fs, "readFileSync", (...all: Parameters<typeof readFileSync>) =>
+    all[0] === "/proc/self/limits" ? "Max open files 0" : readFileSync(...all),
+);
 
 const TURNS = 32;
 const times = <T>(length: number, call: () => Promise<T>) => Promise.all(Array.from({ length }, call));

@@ -13,15 +13,17 @@ from unittest import mock
 import tenure
 from support import WithClient, until
 from tenure import _requests
-from tenure._cluster.turns import REQUESTS_MAX, Turns
+from tenure._cluster.turns import Turns
 from tenure._endings import Ending
 from tenure._runtime.threads import Flag, current
 from tenure._steps import Failed, Send, Signal, Sleep, Step, Steps
+from tenure._transport.connections import Pool
+from tenure._transport.sockets import TURNS
 from test_core import Core, answer
 from test_hosts import GEVENT
 
 
-def occupy(turns: Turns, count: int = REQUESTS_MAX) -> list[Flag]:
+def occupy(turns: Turns, count: int = TURNS) -> list[Flag]:
     taken = [Flag() for _ in range(count)]
     assert all(turns.take(turn, False) for turn in taken)
     return taken
@@ -48,8 +50,8 @@ class Rules(Core):
 
     def test_a_renewal_passes_the_queue_and_a_release_goes_first(self) -> None:
         lease = self.lease()
-        pushes = [self.pushing() for _ in range(REQUESTS_MAX + 1)]
-        self.assertEqual([type(next(push)) for push in pushes], [Send] * REQUESTS_MAX + [Sleep])
+        pushes = [self.pushing() for _ in range(TURNS + 1)]
+        self.assertEqual([type(next(push)) for push in pushes], [Send] * TURNS + [Sleep])
         self.assertIsInstance(next(lease.renew()), Send)
         release = Ending(lease).call("release")
         self.assertIsInstance(next(release), Sleep)
@@ -85,8 +87,8 @@ class Rules(Core):
         self.assertRaisesRegex(tenure.Unavailable, "earlier requests", self.lease, wait="1h")
         self.assertEqual((self.time, self.attempts, len(self.queue)), (30, [], 0))
 
-    def test_a_claim_waits_only_briefly_with_a_scarce_turn(self) -> None:
-        self.taken = occupy(self.turns, REQUESTS_MAX - 1)
+    def test_without_a_spare_file_a_claim_keeps_its_turn_and_waits_only_briefly(self) -> None:
+        self.enterContext(mock.patch("tenure._cluster.turns.spare_files", lambda: 0))
         self.script(answer(202), Failed("cut"), answer(202), answer())
         self.lease()
         sent = [attempt.send for attempt in self.attempts]
@@ -134,9 +136,20 @@ class Runtimes(WithClient):
 
         asyncio.run(main(tenure.AsyncClient(patience=math.inf)))
 
+    def test_tasks_that_find_a_connection_do_not_queue(self) -> None:
+        async def main() -> None:
+            async with tenure.AsyncClient() as client:
+                await asyncio.gather(client.leader(self.name), client.leader(self.name))
+                with mock.patch("tenure._cluster.turns.TURNS", 1), queueing() as queued:
+                    await asyncio.gather(client.leader(self.name), client.leader(self.name))
+                self.assertFalse(queued.is_set())
+
+        asyncio.run(main())
+
     def test_long_polls_keep_no_turn(self) -> None:
         path = f"locks/{self.name}?wait=1m&mode=shared"
-        self.enterContext(mock.patch("tenure._cluster.servers.REQUESTS_MAX", 1))
+        self.enterContext(mock.patch("tenure._cluster.turns.TURNS", 1))
+        self.enterContext(mock.patch("tenure._cluster.turns.spare_files", lambda: 0))
 
         async def two_tasks() -> None:
             async with tenure.AsyncClient() as client:
@@ -148,6 +161,17 @@ class Runtimes(WithClient):
             until(lambda: self.view()["waiting"] == 4)
         self.assertEqual([each.result()["lock"] for each in threads], [self.name] * 2)
         tasks.result()
+
+    def test_the_connections_of_a_crowd_stay_until_they_are_stale(self) -> None:
+        pool, size = Pool(), 3 * TURNS
+        send = Send(self.client._servers.urls[0], "127.0.0.1", None, "GET", "/readyz", {}, None, 60)
+        for exchange in [pool.send(send) for _ in range(size)]:
+            exchange.receive(60)
+        idle = pool._idle(send)
+        self.assertEqual(len(idle), size)
+        send.failed_at = idle[-2].idle_since
+        pool.send(send).receive(60)
+        self.assertEqual(len(idle), 1)
 
     def test_a_burst_of_greenlets_finishes(self) -> None:
         text = """

@@ -43,6 +43,11 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 	if !c.r.isAbsolute() {
 		e.path = root + "/" + strings.TrimPrefix(e.path, "/")
 	}
+	if isLong := c.r.Poll != 0 || c.r.WaitsUntil != 0 && (c.isWaiting || e.isOlderForm); !isLong {
+		// A request may get a connection that has become free, while its own dial goes on.
+		e.keepsTurn = openAttempts.Add(1) > spareFiles() || s.dials.Load() >= maxTurns
+		defer openAttempts.Add(-1)
+	}
 	err := c.complete(ctx, &e, index)
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
@@ -100,11 +105,11 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err error) {
 	r := c.r
 	e.method, e.header, e.withKey = r.Method, http.Header{}, true
-	endTurn := func() {}
-	if r.Poll != 0 || r.WaitsUntil != 0 && e.isOlderForm { // a healthy server may be silent for long
-		endTurn = c.endTurn
+	e.onSend = func() {
+		if r.unsettled.Add(1); !e.keepsTurn {
+			c.endTurn()
+		}
 	}
-	e.onSend = func() { r.unsettled.Add(1); endTurn() }
 	set := func(name, value string) {
 		// Such as the line end after a token from a file, which no header may contain.
 		if value = strings.Join(strings.FieldsFunc(value, unicode.IsControl), " "); value != "" {
@@ -128,8 +133,8 @@ func (c *call) complete(ctx context.Context, e *exchange, index uint64) (err err
 		claim := maps.Clone(r.Claim)
 		if r.WaitsUntil != 0 {
 			claim["wait"] = c.remainingWait()
-			if e.askAgain = cmp.Or(c.pace.suggested, c.askAgain); !c.isWaiting && c.t.turns.isBusy() {
-				e.askAgain = busyAskAgain
+			if e.askAgain = cmp.Or(c.pace.suggested, c.askAgain); e.keepsTurn {
+				e.askAgain = askAgainWithTurn
 			}
 			if !e.isOlderForm {
 				claim["ask_again"] = Millis(e.askAgain)

@@ -29,6 +29,8 @@ var plainDialer = &net.Dialer{Timeout: maxTimeout} // a dial outlives its reques
 // is safe: the copy has the same Idempotency-Key and Sent-After.
 func newPool(s *server, authority string) *http.Transport {
 	dial := func(ctx context.Context, _, hostPort string) (net.Conn, error) {
+		s.dials.Add(1)
+		defer s.dials.Add(-1)
 		_, port, _ := net.SplitHostPort(hostPort) // the pool has written it
 		if s.host.Scheme == "http" {
 			return expectHTTP(s.connect(ctx, port))

@@ -45,10 +45,10 @@ type call struct {
 	// since one that fails requests would leave a slow server no time to answer.
 	hasLeft bool
 
-	hasBegun        bool   // it has asked for a turn
-	isWaiting       bool   // at a healthy server, on a connection of its own, so it needs no turn
-	needsConfigured bool   // the last failure was that of a learned server
-	endTurn         func() // may be called again
+	hasBegun        bool                  // it has asked for a turn
+	isWaiting       bool                  // at a healthy server, on a connection of its own, so it needs no turn
+	needsConfigured bool                  // the last failure was that of a learned server
+	turn            atomic.Pointer[turns] // of which it has one, or nil
 }
 
 // A round has one attempt at each configured server.
@@ -61,7 +61,7 @@ type round struct {
 type attemptFunc func(ctx context.Context, s *server, index uint64) (*Answer, error)
 
 func newCall(ctx context.Context, t *Transport, r *Request) *call {
-	c := &call{t: t, r: r, created: t.Now(), endTurn: func() {}, pause: firstPause, failures: map[*server]error{}}
+	c := &call{t: t, r: r, created: t.Now(), pause: firstPause, failures: map[*server]error{}}
 	c.patience = cmp.Or(r.Patience, t.Patience())
 	c.deadline, c.silence = t.Now()+c.patience, c.patience/3
 	share := maxWait // of the program's timeout
@@ -115,7 +115,7 @@ func (c *call) timeout() time.Duration {
 }
 
 func (c *call) run(ctx context.Context, attempt attemptFunc) (*Answer, error) {
-	defer func() { c.endTurn() }()
+	defer c.endTurn()
 	for s := c.nextServer(ctx); ; {
 		if c.endTurn(); !c.isWaiting && c.takeTurn(ctx) {
 			s = c.nextServer(ctx) // others may have failed there meanwhile

@@ -24,6 +24,7 @@ type server struct {
 	ip          string       // or "" if the host's name is not resolved yet
 	httpPort    atomic.Int64 // the port at which Tenure has answered, or 0
 	silentSince atomic.Int64 // the first cancellation of a call since its last answer, or 0
+	dials       atomic.Int64 // under way
 	isSuspect   atomic.Bool  // an attempt has failed since the idle connections were closed
 	isUnproven  atomic.Bool  // it was chosen as the quickest, and has served nothing since
 
@@ -40,6 +41,7 @@ type exchange struct {
 	body         []byte
 	withKey      bool          // the API key
 	isOlderForm  bool          // for a server before version 0.4
+	keepsTurn    bool          // until its answer
 	askAgain     time.Duration // of a waiting claim
 	onSend       func()        // if not nil, called just before the request is written
 }

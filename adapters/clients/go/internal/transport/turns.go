@@ -2,25 +2,38 @@ package transport
 
 import (
 	"context"
+	"fmt"
+	"os"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
 	maxTurns = 32
-	// busyAskAgain is how long a waiting claim keeps a turn that others may need.
-	busyAskAgain = 50 * time.Millisecond
+	// askAgainWithTurn is how long a claim that keeps its turn waits at a server.
+	askAgainWithTurn = 50 * time.Millisecond
 )
 
-// turns bound the attempts that run at once. A burst of handshakes would make all time out.
+// openAttempts counts those of all clients, except long waits.
+var openAttempts atomic.Int64
+
+var spareFiles = sync.OnceValue(func() int64 {
+	limit := int64(8192) // macOS and Windows let Go open more
+	limits, _ := os.ReadFile("/proc/self/limits")
+	_, row, _ := strings.Cut(string(limits), "open files")
+	_, _ = fmt.Sscan(row, &limit)
+	return limit / 4
+})
+
+// turns bound the attempts that connect, or have no spare file. A burst of handshakes would make all time out.
 type turns struct {
 	taken  chan struct{} // an element for each
 	urgent chan struct{} // passes a turn on, ahead of those who wait for room in taken
 }
 
 func newTurns(count int) turns { return turns{make(chan struct{}, count), make(chan struct{})} }
-
-func (ts turns) isBusy() bool { return len(ts.taken) > cap(ts.taken)/2 }
 
 func (ts turns) end() {
 	select {
@@ -30,19 +43,25 @@ func (ts turns) end() {
 	}
 }
 
+func (c *call) endTurn() {
+	if ts := c.turn.Swap(nil); ts != nil {
+		ts.end()
+	}
+}
+
 // takeTurn reports whether the call had to queue. It returns without a turn if
 // ctx or the patience ends, or if a renewal cannot wait any longer.
 func (c *call) takeTurn(ctx context.Context) (hasQueued bool) {
-	ts := c.t.turns
+	ts := &c.t.turns
 	if c.r.IsRenewal {
-		ts = c.t.renewalTurns
+		ts = &c.t.renewalTurns
 	}
 	// An earlier call may have sent the key of a holder's request, or of a withdrawal.
 	isNew := !c.hasBegun && c.r.Token == "" && !c.r.isWithdrawal
 	c.hasBegun = true
 	select {
 	case ts.taken <- struct{}{}:
-		c.endTurn = sync.OnceFunc(ts.end)
+		c.turn.Store(ts)
 		return false
 	default:
 	}
@@ -51,7 +70,7 @@ func (c *call) takeTurn(ctx context.Context) (hasQueued bool) {
 		urgent = nil
 	}
 	if c.queue(ctx, ts, urgent) {
-		c.endTurn = sync.OnceFunc(ts.end)
+		c.turn.Store(ts)
 	}
 	if isNew {
 		c.r.Key.created = c.t.Now()
@@ -62,7 +81,7 @@ func (c *call) takeTurn(ctx context.Context) (hasQueued bool) {
 	return true
 }
 
-func (c *call) queue(ctx context.Context, ts turns, urgent <-chan struct{}) (hasTurn bool) {
+func (c *call) queue(ctx context.Context, ts *turns, urgent <-chan struct{}) (hasTurn bool) {
 	for {
 		if len(c.failures) == 0 { // a queue that moves uses up no patience
 			c.deadline = max(c.deadline, time.Duration(c.t.lastServed.Load())+c.patience)

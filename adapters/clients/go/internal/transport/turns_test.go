@@ -99,7 +99,8 @@ func TestARequestChoosesItsServerAtItsTurn(t *testing.T) {
 func TestWaitingClaimsAndPollsGiveUpTheirTurns(t *testing.T) {
 	m := NewMock(t, stillWaiting, Silence)
 	client := clientOf(t, time.Minute, m)
-	client.turns = newTurns(1)
+	openAttempts.Add(spareFiles())
+	defer openAttempts.Add(-spareFiles())
 	client.latency.Store(int64(maxTimeout)) // so that no attempt times out
 	go client.wait(t.Context())
 	Mentions(t, BodyOf(<-m.Requests), `"ask_again":"50ms"`)
@@ -108,4 +109,16 @@ func TestWaitingClaimsAndPollsGiveUpTheirTurns(t *testing.T) {
 	go client.do(t.Context(), &Request{Method: "GET", Path: "/locks/a", Poll: time.Minute})
 	<-m.Requests
 	Equal(t, len(client.turns.taken), 0)
+}
+
+func TestAnAttemptKeepsItsTurnWhileManyDialsOutliveTheirRequests(t *testing.T) {
+	m := NewMock(t, Silence)
+	client := clientOf(t, time.Minute, m)
+	client.latency.Store(int64(maxTimeout)) // so that no attempt times out
+	for taken := range 2 {
+		go client.do(t.Context(), &Request{Method: "GET", Path: "/locks/a"})
+		<-m.Requests
+		Equal(t, len(client.turns.taken), taken)
+		client.configured()[0].dials.Add(maxTurns)
+	}
 }

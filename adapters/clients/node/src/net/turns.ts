@@ -1,11 +1,23 @@
 // "Turns" of docs/internals/retries.md.
+import { readFileSync } from "node:fs";
 import { type WaitOptions, within } from "../abort.js";
 import { now } from "../time.js";
 import { type Schedule, TIMEOUT_MS } from "./schedule.js";
 
 const TURNS = 32;
+let spareFiles: number | undefined;
+/** The requests of all clients that have a spare file. */
+const withSpareFile = new Set<Schedule>();
 
-/** Bounds the attempts that are under way. It knows each request by its schedule. */
+function fileLimit(): number {
+    try {
+        return Number(/open files +(\d+)/.exec(readFileSync("/proc/self/limits", "utf8"))![1]);
+    } catch {
+        return 8192; // macOS and Windows let Node.js open more
+    }
+}
+
+/** Bounds the attempts that connect, or have no spare file. It knows each request by its schedule. */
 export class Turns {
     static readonly #byName = new Map<string, Turns>();
     readonly #holders = new Set<Schedule>();
@@ -30,9 +42,9 @@ export class Turns {
         return this.#holders.size > TURNS / 2;
     }
 
-    /** Whether the request has a turn that others may soon need. */
-    mustHurry(request: Schedule): boolean {
-        return this.#holders.has(request) && this.isCrowded;
+    tryTakeSpareFile(request: Schedule): boolean {
+        if (withSpareFile.size < (spareFiles ??= fileLimit() / 4)) withSpareFile.add(request);
+        return withSpareFile.has(request);
     }
 
     tryTake(request: Schedule): boolean {
@@ -42,9 +54,10 @@ export class Turns {
 
     /** Waits until the request has a turn, or no time left. */
     async queue(request: Schedule, isUrgent: boolean, options: WaitOptions): Promise<void> {
-        const turn = new Promise<void>((begin) => (isUrgent ? this.#urgent : this.#others).set(request, begin));
+        const queue = isUrgent ? this.#urgent : this.#others;
+        const turn = new Promise<void>((begin) => queue.set(request, begin));
         request.startPatience();
-        for (let since = now(); !this.#holders.has(request) && request.left > 0;) {
+        for (let since = now(); queue.has(request) && request.left > 0;) {
             await within(request.left, [turn], options);
             request.postpone(Math.max(this.#servedAt - since, 0));
             since = Math.max(since, this.#servedAt);
@@ -55,9 +68,13 @@ export class Turns {
         this.#servedAt = now();
     }
 
-    /** Passes on the request's turn, or takes it out of the queue. */
     leave(request: Schedule): void {
-        if (this.#urgent.delete(request) || this.#others.delete(request) || !this.#holders.delete(request)) return;
+        for (const each of [this.#urgent, this.#others, withSpareFile]) each.delete(request);
+        this.passOn(request);
+    }
+
+    passOn(request: Schedule): void {
+        if (!this.#holders.delete(request)) return;
         const queue = this.#urgent.size > 0 ? this.#urgent : this.#others;
         const [first] = queue;
         if (!first) return;

@@ -1,6 +1,6 @@
 import { type WaitOptions } from "../abort.js";
 import { type Schedule } from "./schedule.js";
-/** Bounds the attempts that are under way. It knows each request by its schedule. */
+/** Bounds the attempts that connect, or have no spare file. It knows each request by its schedule. */
 export declare class Turns {
     #private;
     /** Clients share their turns like their connections, since a program may make a client for each task. */
@@ -8,12 +8,11 @@ export declare class Turns {
     /** Only renewals with similar timeouts share turns: at a silent server, a long timeout outlasts a short lease. */
     ofRenewals(timeout?: number): Turns;
     get isCrowded(): boolean;
-    /** Whether the request has a turn that others may soon need. */
-    mustHurry(request: Schedule): boolean;
+    tryTakeSpareFile(request: Schedule): boolean;
     tryTake(request: Schedule): boolean;
     /** Waits until the request has a turn, or no time left. */
     queue(request: Schedule, isUrgent: boolean, options: WaitOptions): Promise<void>;
     onServed(): void;
-    /** Passes on the request's turn, or takes it out of the queue. */
     leave(request: Schedule): void;
+    passOn(request: Schedule): void;
 }

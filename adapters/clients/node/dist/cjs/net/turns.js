@@ -2,11 +2,23 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.Turns = void 0;
 // "Turns" of docs/internals/retries.md.
+const node_fs_1 = require("node:fs");
 const abort_js_1 = require("../abort.js");
 const time_js_1 = require("../time.js");
 const schedule_js_1 = require("./schedule.js");
 const TURNS = 32;
-/** Bounds the attempts that are under way. It knows each request by its schedule. */
+let spareFiles;
+/** The requests of all clients that have a spare file. */
+const withSpareFile = new Set();
+function fileLimit() {
+    try {
+        return Number(/open files +(\d+)/.exec((0, node_fs_1.readFileSync)("/proc/self/limits", "utf8"))[1]);
+    }
+    catch {
+        return 8192; // macOS and Windows let Node.js open more
+    }
+}
+/** Bounds the attempts that connect, or have no spare file. It knows each request by its schedule. */
 class Turns {
     static #byName = new Map();
     #holders = new Set();
@@ -28,9 +40,10 @@ class Turns {
     get isCrowded() {
         return this.#holders.size > TURNS / 2;
     }
-    /** Whether the request has a turn that others may soon need. */
-    mustHurry(request) {
-        return this.#holders.has(request) && this.isCrowded;
+    tryTakeSpareFile(request) {
+        if (withSpareFile.size < (spareFiles ??= fileLimit() / 4))
+            withSpareFile.add(request);
+        return withSpareFile.has(request);
     }
     tryTake(request) {
         if (this.#holders.size < TURNS)
@@ -39,9 +52,10 @@ class Turns {
     }
     /** Waits until the request has a turn, or no time left. */
     async queue(request, isUrgent, options) {
-        const turn = new Promise((begin) => (isUrgent ? this.#urgent : this.#others).set(request, begin));
+        const queue = isUrgent ? this.#urgent : this.#others;
+        const turn = new Promise((begin) => queue.set(request, begin));
         request.startPatience();
-        for (let since = (0, time_js_1.now)(); !this.#holders.has(request) && request.left > 0;) {
+        for (let since = (0, time_js_1.now)(); queue.has(request) && request.left > 0;) {
             await (0, abort_js_1.within)(request.left, [turn], options);
             request.postpone(Math.max(this.#servedAt - since, 0));
             since = Math.max(since, this.#servedAt);
@@ -50,9 +64,13 @@ class Turns {
     onServed() {
         this.#servedAt = (0, time_js_1.now)();
     }
-    /** Passes on the request's turn, or takes it out of the queue. */
     leave(request) {
-        if (this.#urgent.delete(request) || this.#others.delete(request) || !this.#holders.delete(request))
+        for (const each of [this.#urgent, this.#others, withSpareFile])
+            each.delete(request);
+        this.passOn(request);
+    }
+    passOn(request) {
+        if (!this.#holders.delete(request))
             return;
         const queue = this.#urgent.size > 0 ? this.#urgent : this.#others;
         const [first] = queue;

@@ -55,7 +55,7 @@ class TlsAgent extends https.Agent {
         });
     }
 }
-const POOLING = { keepAlive: true, timeout: IDLE_MS };
+const POOLING = { keepAlive: true, timeout: IDLE_MS, maxFreeSockets: Infinity };
 const agents = {
     plain: new PlainAgent(POOLING),
     tls: new TlsAgent(POOLING),

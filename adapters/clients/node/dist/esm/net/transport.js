@@ -243,8 +243,11 @@ export class Transport {
             turns.leave(schedule);
         }
     }
-    #attempt(server, request, index, { schedule, turns, isOldForm }) {
-        const askAgain = Math.min(schedule.askAgain, turns.mustHurry(schedule) ? ASK_AGAIN_MS.least : Infinity);
+    #attempt(server, request, index, progress) {
+        const { schedule, turns, needsTurn, isOldForm } = progress;
+        const isLong = !needsTurn || request.silence || (request.wait && isOldForm);
+        const keepsTurn = !isLong && !turns.tryTakeSpareFile(schedule);
+        const askAgain = Math.min(schedule.askAgain, keepsTurn ? ASK_AGAIN_MS.least : Infinity);
         const { method, token, key, background, isRaw, acceptsTicket, acceptsBytes } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
@@ -268,8 +271,8 @@ export class Transport {
         const onWrite = () => {
             if (key)
                 key.uncertain += 1;
-            if (request.silence || (request.wait && isOldForm))
-                turns.leave(schedule);
+            if (!keepsTurn)
+                turns.passOn(schedule);
         };
         const isReserved = turns !== this.#turns && this.#turns.isCrowded;
         const exchange = server.send({ method, path, headers, body, background, isReserved, onWrite });

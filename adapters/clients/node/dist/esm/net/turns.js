@@ -1,7 +1,18 @@
+import { readFileSync } from "node:fs";
 import { within } from "../abort.js";
 import { now } from "../time.js";
 import { TIMEOUT_MS } from "./schedule.js";
 const TURNS = 32;
+let spareFiles;
+const withSpareFile = new Set();
+function fileLimit() {
+    try {
+        return Number(/open files +(\d+)/.exec(readFileSync("/proc/self/limits", "utf8"))[1]);
+    }
+    catch {
+        return 8192;
+    }
+}
 export class Turns {
     static #byName = new Map();
     #holders = new Set();
@@ -21,8 +32,10 @@ export class Turns {
     get isCrowded() {
         return this.#holders.size > TURNS / 2;
     }
-    mustHurry(request) {
-        return this.#holders.has(request) && this.isCrowded;
+    tryTakeSpareFile(request) {
+        if (withSpareFile.size < (spareFiles ??= fileLimit() / 4))
+            withSpareFile.add(request);
+        return withSpareFile.has(request);
     }
     tryTake(request) {
         if (this.#holders.size < TURNS)
@@ -30,9 +43,10 @@ export class Turns {
         return this.#holders.has(request);
     }
     async queue(request, isUrgent, options) {
-        const turn = new Promise((begin) => (isUrgent ? this.#urgent : this.#others).set(request, begin));
+        const queue = isUrgent ? this.#urgent : this.#others;
+        const turn = new Promise((begin) => queue.set(request, begin));
         request.startPatience();
-        for (let since = now(); !this.#holders.has(request) && request.left > 0;) {
+        for (let since = now(); queue.has(request) && request.left > 0;) {
             await within(request.left, [turn], options);
             request.postpone(Math.max(this.#servedAt - since, 0));
             since = Math.max(since, this.#servedAt);
@@ -42,7 +56,12 @@ export class Turns {
         this.#servedAt = now();
     }
     leave(request) {
-        if (this.#urgent.delete(request) || this.#others.delete(request) || !this.#holders.delete(request))
+        for (const each of [this.#urgent, this.#others, withSpareFile])
+            each.delete(request);
+        this.passOn(request);
+    }
+    passOn(request) {
+        if (!this.#holders.delete(request))
             return;
         const queue = this.#urgent.size > 0 ? this.#urgent : this.#others;
         const [first] = queue;

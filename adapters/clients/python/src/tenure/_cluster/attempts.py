@@ -5,6 +5,7 @@ This includes "Wait for a lock" of docs/internals/retries.md.
 
 import functools
 import math
+from collections.abc import Callable
 from dataclasses import dataclass
 
 from .._errors import refusal
@@ -19,8 +20,8 @@ from .trust import key_for, trust_for, with_trust
 
 # How often a renewal looks for the answer to its earlier attempt.
 _LATE_POLL = 0.02
-# How long a claim may wait at a server with a turn, while turns are scarce.
-_SCARCE_POLL = 0.05
+# How long a claim that keeps its turn may wait at a server.
+_POLL_WITH_TURN = 0.05
 
 
 @dataclass(slots=True, eq=False)
@@ -296,8 +297,13 @@ class Attempts:
     def _send(self, server: Server, url: str, index: str, timeout: float, is_old: bool) -> Send:
         servers, request = self._servers, self._request
         target = request.target(servers.root, is_old)
-        is_brief = request.poll and not self._is_waiting and self._turns.are_scarce()
-        body = request.body(is_old, min(self._pace.poll(), _SCARCE_POLL if is_brief else math.inf))
+        poll = self._pace.poll()
+        on_connected: Callable[[], None] | None = None
+        if request.poll and (self._is_waiting or is_old or request.waits_until is None):
+            on_connected = self._end_turn
+        elif self._turn and self._turns.take_spare_file(self._turn):
+            on_connected = functools.partial(self._turns.pass_on, self._turn)
+        body = request.body(is_old, poll if on_connected else min(poll, _POLL_WITH_TURN))
         self._sent_key = key = key_for(servers.settings, server.host)
         trust = trust_for(servers.settings, server.host, url, key)
         headers = {"Authorization": f"Bearer {key}"} if key else {}
@@ -319,7 +325,5 @@ class Attempts:
         send = Send(
             url, server.ip, trust, request.method, target, headers, body, timeout, servers.failed_at
         )
-        send.proxy = server.host.proxy
-        if request.poll and (self._is_waiting or is_old or request.waits_until is None):
-            send.on_connected = self._end_turn
+        send.proxy, send.on_connected = server.host.proxy, on_connected
         return send

@@ -14,7 +14,7 @@ from .hints import members_in, owner_in
 from .hosts import Host, Server
 from .learned import LearnedGroup
 from .quickest import Quickest
-from .turns import RENEWALS_MAX, REQUESTS_MAX, Turns
+from .turns import Turns
 
 _NO_CLUSTER = (
     "no cluster is configured, so this client uses the server on 127.0.0.1, whose locks may "
@@ -64,8 +64,7 @@ class Servers:
     def turns(self, spawner: Spawner, is_renewal: bool) -> Turns:
         """Each runtime has its own, since a forked child or a later loop could not end others."""
         if not (turns := self._turns.get(spawner)):
-            new = {False: Turns(REQUESTS_MAX), True: Turns(RENEWALS_MAX)}
-            turns = self._turns.setdefault(spawner, new)
+            turns = self._turns.setdefault(spawner, {False: Turns(), True: Turns()})
         return turns[is_renewal]
 
     def configured(self) -> list[Server]:

@@ -6,13 +6,14 @@ from dataclasses import dataclass, field
 
 from .._cluster.retries import refresh_members
 from .._cluster.servers import Servers
-from .._cluster.turns import RENEWALS_MAX
 from .._lease import Lease
 from .._steps import Spawner, Steps
 from .._time import now
 
 # Timers stand still while the machine is suspended, so no wait for a deadline is longer.
 TICK = 1.0
+# Each may need a thread.
+_RENEWALS_MAX = 64
 
 
 @dataclass(slots=True)
@@ -75,7 +76,7 @@ class Timer:
 
 
 def _add_job(renewals: _Renewals, spawner: Spawner) -> None:
-    if renewals.due and len(renewals.jobs) < RENEWALS_MAX:
+    if renewals.due and len(renewals.jobs) < _RENEWALS_MAX:
         spawner.spawn(_renew(renewals, spawner))
 
 
@@ -83,7 +84,7 @@ def _renew(renewals: _Renewals, spawner: Spawner) -> Steps[None]:
     job = object()
     renewals.jobs.add(job)
     try:
-        while len(renewals.jobs) <= RENEWALS_MAX:
+        while len(renewals.jobs) <= _RENEWALS_MAX:
             try:
                 lease = renewals.due.popleft()
             except IndexError:

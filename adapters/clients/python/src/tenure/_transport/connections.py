@@ -30,10 +30,9 @@ from .._steps import (
     untrusted,
 )
 from .._time import now
-from .sockets import close_on_fork, new_socket
+from .sockets import TURNS, close_on_fork, new_socket, spare_files
 from .tls import INTERNAL_NAME, Trust, shown_chain, tls_context, unverified_context
 
-_IDLE_CONNECTIONS_MAX = 64
 # Each change of a socket's timeout is a system call, so it may be off by so much.
 _TIMEOUT_SLACK = 0.01
 _NETWORK_ERRORS = (ConnectionError, ssl.SSLError)
@@ -303,7 +302,7 @@ class Pool:
             for other, old in self._servers.copy().items():
                 if present - old.used > IDLE_MAX:
                     self._servers.pop(other, None)
-            new = _Server(deque(maxlen=_IDLE_CONNECTIONS_MAX), present)
+            new = _Server(deque(maxlen=TURNS + spare_files()), present)
             server = self._servers.setdefault(key, new)
         server.used = present
         return server.idle
@@ -311,11 +310,10 @@ class Pool:
 
 def _reusable(idle: deque[_Connection], send: Send) -> _Connection | None:
     try:
+        while not send.may_reuse(idle[0].idle_since) or send.needs_new_connection:
+            idle.popleft()
         connection = idle.pop()
     except IndexError:
-        return None
-    if not send.may_reuse(connection.idle_since) or send.needs_new_connection:
-        idle.clear()
         return None
     return connection if connection.hub is _hub() else None
 

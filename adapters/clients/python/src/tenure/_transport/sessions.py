@@ -54,10 +54,10 @@ class Exchange:
 
 @dataclass(slots=True, eq=False)
 class _Idle:
-    """A session without a request, and the last request that it has sent."""
+    """A session without a request, and the URL and IP address of its connection."""
 
     session: aiohttp.ClientSession
-    last: Send
+    place: tuple[str, str]
     answered: float
 
 
@@ -72,21 +72,23 @@ class Sessions:
 
     def send(self, send: Send) -> Exchange:
         """Starts a request."""
-        return Exchange(lambda: self._exchange(send))
+        if (idle := self._take_idle(send)) and send.on_connected:
+            send.on_connected()  # in the next round of the loop, others would already queue
+        return Exchange(lambda: self._exchange(send, idle))
 
     async def close(self) -> None:
         """Closes all connections."""
         self._is_closed = True
         await asyncio.gather(*(session.close() for session in self._open))
 
-    async def _exchange(self, send: Send) -> _Outcome:
+    async def _exchange(self, send: Send, idle: aiohttp.ClientSession | None) -> _Outcome:
         while self._idle and not send.may_reuse(self._idle[0].answered):
             stale = self._idle.popleft().session
             await stale.close()
             self._open.remove(stale)
         if self._is_closed:
             return Failed("the client was closed", is_unapplied=True)
-        session = self._take_idle(send) or _session()
+        session = idle or _session()
         self._open.add(session)
         outcome = None
         try:
@@ -94,13 +96,13 @@ class Sessions:
             return outcome
         finally:
             if isinstance(outcome, Response) and not send.needs_new_connection:
-                self._idle.append(_Idle(session, send, now()))
+                self._idle.append(_Idle(session, (send.url, send.ip), now()))
             else:  # the next request closes it
-                self._idle.appendleft(_Idle(session, send, -math.inf))
+                self._idle.appendleft(_Idle(session, (send.url, send.ip), -math.inf))
 
     def _take_idle(self, send: Send) -> aiohttp.ClientSession | None:
         for idle in () if send.needs_new_connection else reversed(self._idle):
-            if idle.last.url == send.url and idle.last.ip == send.ip:
+            if idle.place == (send.url, send.ip) and send.may_reuse(idle.answered):
                 self._idle.remove(idle)
                 return idle.session
         return None

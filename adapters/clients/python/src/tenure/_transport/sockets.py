@@ -1,4 +1,4 @@
-"""Keeps a forked child from holding the connections of its parent open.
+"""Bounds the sockets of a process, and keeps a forked child from holding them open.
 
 A server drops a waiting claim when its connection closes. With a copy of the socket in a child,
 a parent that has been killed would still get the lock.
@@ -9,8 +9,14 @@ import socket
 import weakref
 from typing import Any, TypeVar
 
+TURNS = 32
 _Socket = TypeVar("_Socket", bound=socket.socket)
 _sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+
+
+def spare_files() -> int:
+    """How many attempts of the process may be open without a turn. Windows has no limit."""
+    return (os.sysconf("SC_OPEN_MAX") if hasattr(os, "sysconf") else 8192) // 4
 
 
 def close_on_fork(sock: _Socket) -> _Socket:

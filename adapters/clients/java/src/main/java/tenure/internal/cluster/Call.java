@@ -24,6 +24,8 @@ final class Call {
     private final Turns turns;
     private CompletableFuture<Void> turn;
     private boolean hasBegun;
+    /** The claim waits at a healthy server. */
+    private boolean isWaiting;
     /** The last failure was that of a learned server. */
     private boolean needsConfigured;
     private Attempt current;
@@ -75,11 +77,8 @@ final class Call {
     private Attempt attemptUntilDecided() throws InterruptedException {
         Server server = nextServer();
         boolean isOlderForm = false;
-        boolean isWaiting = false; // at a healthy server, on a connection of its own
         while (!isDecidedByPrevious()) {
-            if (isWaiting || request.is(Request.Kind.POLL) || isOlderForm && request.isWaitingClaim()) {
-                endTurn();
-            } else if (turn == null && queueForTurn()) {
+            if (turn == null && queueForTurn() && !isWaiting) {
                 server = nextServer(); // others may have failed there meanwhile
             }
             // Before the clock is read: an index from after a long pause would let a late copy pass.
@@ -154,8 +153,14 @@ final class Call {
 
     private Outcome attempt(Server server, long index, boolean isOlderForm) throws InterruptedException {
         isServerFound = false;
-        request.onAttempt(turn != null && turns.isBusy());
+        boolean isLong = isWaiting || request.is(Request.Kind.POLL) || isOlderForm && request.isWaitingClaim();
+        boolean keepsTurn = !isLong && !Turns.tryTakeSpareFile(turn);
+        request.onAttempt(keepsTurn);
         current = new Attempt(transport, request, server, index, isOlderForm);
+        if (!keepsTurn) {
+            CompletableFuture<Void> own = turn;
+            current.exchange().connected().thenRun(() -> turns.passOn(own));
+        }
         wakeAfter(current.exchange().response());
         if (request.isWaitingClaim()) {
             return awaitGrant(isOlderForm);
@@ -185,13 +190,7 @@ final class Call {
     private Outcome awaitGrant(boolean isOlderForm) throws InterruptedException {
         long began = Time.now();
         long hold = Math.max(0, Math.min(request.holdTime(isOlderForm), request.waitsUntil() - began));
-        long ends = timeouts.heldAttemptEnds(began, hold);
-        while (!hasAttemptEnded() && Time.now() < ends) {
-            await(this::hasAttemptEnded, ends);
-            // The time in which it has waited for its turn to connect to a healthy server does not count.
-            long start = Math.min(current.exchange().startedAt(), current.server().lastHealthy());
-            ends = Math.max(ends, timeouts.heldAttemptEnds(start, hold));
-        }
+        await(this::hasAttemptEnded, timeouts.heldAttemptEnds(began, hold));
         if (failures.isEmpty()) { // so that the first failure leaves the whole patience
             timeouts.onHealthyWait(Math.min(Time.now(), began + hold));
         }
@@ -200,6 +199,7 @@ final class Call {
 
     /** Earlier failures must not decide a later round. */
     private void onHealthyWait(Server server) {
+        endTurn();
         directory.onServed(server);
         failures.clear();
         triedInRound.clear();

@@ -17,8 +17,8 @@ import tenure.internal.settings.ApiKey;
 public final class Request {
     /** How long a server holds one attempt of a waiting claim, unless it suggests more. */
     static final long ASK_AGAIN = 2 * SECOND;
-    /** The same while it has a turn that others may need. */
-    private static final long BUSY_ASK_AGAIN = 50 * MILLISECOND;
+    /** The same while it keeps its turn. */
+    private static final long ASK_AGAIN_WITH_TURN = 50 * MILLISECOND;
     private static final long MAX_WAIT = 30 * 86_400 * SECOND;
     /** The longest wait while a server is older than version 0.5. */
     private static final long MAX_SHORT_WAIT = 86_400 * SECOND;
@@ -55,7 +55,7 @@ public final class Request {
     private boolean isInterruptible = true;
     private boolean triesOnce;
     private BooleanSupplier isInGrace = () -> false;
-    private boolean hasBusyTurn;
+    private boolean keepsTurn;
     private boolean mayHaveEffect;
     private final long created = Time.now();
 
@@ -158,7 +158,7 @@ public final class Request {
             return Math.min(Math.max((Math.min(deadline, waitsUntil) - created) / 3, ASK_AGAIN), Timeouts.MAX);
         }
         long usual = Math.min(Math.max((deadline - created) / 3, SECOND / 2), ASK_AGAIN);
-        return hasBusyTurn ? BUSY_ASK_AGAIN : pace.askAgainOr(usual);
+        return keepsTurn ? ASK_AGAIN_WITH_TURN : pace.askAgainOr(usual);
     }
 
     void onOutcome(Outcome outcome) {
@@ -169,8 +169,8 @@ public final class Request {
         }
     }
 
-    void onAttempt(boolean isInBusyTurn) {
-        hasBusyTurn = isInBusyTurn;
+    void onAttempt(boolean isTurnKept) {
+        keepsTurn = isTurnKept;
     }
 
     /** Whether it belongs to an earlier claim. Only then may another call have sent its key. */
@@ -263,7 +263,7 @@ public final class Request {
             all.put("Sent-After", Long.toString(index));
         }
         if (body.isEmpty()) {
-            return new Message(method, path, all, new byte[0], apiKey, true, false);
+            return new Message(method, path, all, new byte[0], apiKey, true, kind != Kind.RENEWAL);
         }
         Map<String, Object> fields = new LinkedHashMap<>(body);
         if (isWaitingClaim()) { // without any wait, the refusal would be "held"
@@ -274,6 +274,6 @@ public final class Request {
             }
         }
         all.put("Content-Type", "application/json");
-        return new Message(method, path, all, Json.encode(fields), apiKey, true, isWaitingClaim());
+        return new Message(method, path, all, Json.encode(fields), apiKey, true, kind != Kind.RENEWAL);
     }
 }

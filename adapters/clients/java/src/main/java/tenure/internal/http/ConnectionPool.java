@@ -5,7 +5,6 @@ import static tenure.internal.base.Time.SECOND;
 import java.io.IOException;
 import java.net.URI;
 import java.net.http.HttpRequest;
-import java.util.concurrent.Semaphore;
 import tenure.internal.base.Threads;
 import tenure.internal.base.Time;
 
@@ -17,8 +16,6 @@ final class ConnectionPool {
     private final Route route;
     private final String baseUrl;
     private final Connections connections;
-    /** Each answer leaves a connection, which the next request gets. */
-    private final Semaphore idle = new Semaphore(0);
     private int users = 1;
     private long lastUsed = Time.now();
     private boolean isRetired;
@@ -44,10 +41,6 @@ final class ConnectionPool {
         return !isRetired;
     }
 
-    boolean tryReserveIdle() {
-        return idle.tryAcquire();
-    }
-
     synchronized void leave() {
         users--;
         closeIfUnused();
@@ -66,16 +59,12 @@ final class ConnectionPool {
     Response send(Exchange exchange) throws IOException, InterruptedException {
         Message message = exchange.message();
         HttpRequest.Builder request =
-            route.newRequest().uri(URI.create(baseUrl + message.path())).method(message.method(), exchange.content());
+            route.newRequest().uri(URI.create(baseUrl + message.path())).method(message.method(), exchange);
         message.headers().forEach(request::header);
         if (message.sendsKey() && message.key().isPresent() && route.address().mayGetKey()) {
             request.header("Authorization", "Bearer " + message.key().text());
         }
-        Response response = connections.send(request.build(), exchange);
-        if (route.isOverflow()) {
-            idle.release();
-        }
-        return response;
+        return connections.send(request.build(), exchange);
     }
 
     private void closeIfUnused() {

@@ -24,8 +24,7 @@ import tenure.internal.settings.ForwardProxy;
 public final class Endpoint {
     private static final long PROBE_INTERVAL = 5 * SECOND;
     private static final int PROBE_TIMEOUT_MILLIS = 900;
-    private static final int USUAL_WAITS = 16;
-    private static final int MAX_CONNECTING = 16;
+    private static final int USUAL_REQUESTS = 16;
     /** A healthy server answers each waiting claim every 2 s. */
     private static final long MAX_CROWD_SILENCE = 3 * SECOND;
 
@@ -36,8 +35,7 @@ public final class Endpoint {
     private final Threads threads;
     private final boolean needsNameInUrl;
     private final Map<Route, ConnectionPool> pools = new ConcurrentHashMap<>();
-    private final Semaphore usualWaits = new Semaphore(USUAL_WAITS);
-    private final Semaphore connecting = new Semaphore(MAX_CONNECTING, true);
+    private final Semaphore usual = new Semaphore(USUAL_REQUESTS);
     private final AtomicLong nextProbe = new AtomicLong();
     /** The last route that has given a response, or null. */
     private volatile Route working;
@@ -93,14 +91,11 @@ public final class Endpoint {
         return url + address.prefix() + (showsIp ? " at " + ip.getHostAddress() : "");
     }
 
-    /**
-     * Each waiting claim needs a connection, and a pool has one thread for all its handshakes. So that hundreds of them
-     * delay no renewal, further claims have a pool of their own, and take turns to connect.
-     */
+    /** A pool has one thread for all its handshakes. So that a crowd delays no renewal, it has a pool of its own. */
     Response send(Exchange exchange) throws IOException, InterruptedException {
-        boolean isOverflow = exchange.message().mayWait() && !usualWaits.tryAcquire();
-        if (exchange.message().mayWait() && !isOverflow) {
-            exchange.response().whenComplete((response, failure) -> usualWaits.release());
+        boolean isOverflow = exchange.message().mayOverflow() && !usual.tryAcquire();
+        if (exchange.message().mayOverflow() && !isOverflow) {
+            exchange.response().whenComplete((response, failure) -> usual.release());
         }
         if (httpPort != 0) {
             return sendToPort(httpPort, exchange, isOverflow);
@@ -148,9 +143,6 @@ public final class Endpoint {
     private Response sendBy(Route route, Exchange exchange) throws IOException, InterruptedException {
         ConnectionPool pool = enterPool(route);
         try {
-            if (route.isOverflow() && !pool.tryReserveIdle()) {
-                exchange.awaitTurn(connecting);
-            }
             Response response = pool.send(exchange);
             working = route;
             if (httpPort == 0 && response.index().isPresent()) {

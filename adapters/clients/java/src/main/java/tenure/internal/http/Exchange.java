@@ -9,20 +9,17 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeoutException;
 import tenure.internal.base.Threads;
 import tenure.internal.base.Time;
 
 /** One request in the background. It knows whether its body may have left the client. */
-public final class Exchange {
+public final class Exchange implements BodyPublisher {
     private final Message message;
     private final CompletableFuture<Response> response = new CompletableFuture<>();
-    private final CompletableFuture<Void> written = new CompletableFuture<>();
-    private volatile long startedAt = Time.now();
+    private final CompletableFuture<Void> connected = new CompletableFuture<>();
     private volatile boolean isLate;
     private Future<?> task;
-    private boolean hasHadTurn;
     private boolean isCancelled;
     private long writtenAt = FOREVER;
 
@@ -34,9 +31,9 @@ public final class Exchange {
         return response;
     }
 
-    /** When it began to look for a connection. That is the present while it waits for its turn. */
-    public long startedAt() {
-        return Math.min(startedAt, Time.now());
+    /** Completes when it has a connection, after any handshake. */
+    public CompletableFuture<Void> connected() {
+        return connected;
     }
 
     /** When the body was handed to a connection, or FOREVER. It does not change after {@link #cancel}. */
@@ -82,33 +79,23 @@ public final class Exchange {
         }
     }
 
-    /** Takes one permit at most, and keeps it until the request is written or has ended. */
-    void awaitTurn(Semaphore connecting) throws InterruptedException {
-        if (hasHadTurn) {
-            return;
-        }
-        hasHadTurn = true;
-        startedAt = FOREVER;
-        connecting.acquire();
-        startedAt = Time.now();
-        CompletableFuture.anyOf(written, response).whenComplete((result, failure) -> connecting.release());
+    /** HttpClient asks for this when it writes the head. It subscribes to no empty body. */
+    @Override
+    public long contentLength() {
+        connected.complete(null);
+        return message.body().length;
     }
 
-    BodyPublisher content() {
-        if (message.body().length == 0) {
-            return BodyPublishers.noBody();
-        }
-        // A body that is shorter than announced fails the request.
-        Flow.Publisher<ByteBuffer> unlessCancelled = subscriber ->
-            (beginWrite() ? BodyPublishers.ofByteArray(message.body()) : BodyPublishers.noBody()).subscribe(subscriber);
-        return BodyPublishers.fromPublisher(unlessCancelled, message.body().length);
+    /** A body that is shorter than announced fails the request. */
+    @Override
+    public void subscribe(Flow.Subscriber<? super ByteBuffer> subscriber) {
+        (beginWrite() ? BodyPublishers.ofByteArray(message.body()) : BodyPublishers.noBody()).subscribe(subscriber);
     }
 
     /** Returns whether the body may leave the client. */
     synchronized boolean beginWrite() {
         if (!isCancelled) {
             writtenAt = Time.now();
-            written.complete(null);
         }
         return !isCancelled;
     }

@@ -7,11 +7,11 @@ import tenure.internal.settings.ApiKey;
  * An HTTP request.
  *
  * @param key names the authority to trust, also if it is not sent
- * @param mayWait it is a claim that may keep its connection for long
+ * @param mayOverflow in a crowd, it leaves the usual connections to renewals and checks
  */
 public record Message(
         String method, String path, Map<String, String> headers, byte[] body,
-        ApiKey key, boolean sendsKey, boolean mayWait) {
+        ApiKey key, boolean sendsKey, boolean mayOverflow) {
     public static Message readinessCheck(ApiKey key, boolean sendsKey) {
         return new Message("GET", "/readyz", Map.of(), new byte[0], key, sendsKey, false);
     }

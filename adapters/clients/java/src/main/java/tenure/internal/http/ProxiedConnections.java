@@ -70,6 +70,7 @@ final class ProxiedConnections implements Connections {
     }
 
     private void write(Socket tls, HttpRequest request, Exchange exchange) throws IOException, InterruptedException {
+        exchange.connected().complete(null);
         byte[] body = exchange.message().body();
         if (body.length > 0 && !exchange.beginWrite()) {
             throw new InterruptedException();

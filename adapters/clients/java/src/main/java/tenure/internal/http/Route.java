@@ -32,7 +32,7 @@ import tenure.internal.settings.ForwardProxy;
  *
  * @param ip that of the forward proxy, if there is one
  * @param authority that of the API key for which connections are checked
- * @param isOverflow it is for the waiting claims that exceed the usual number
+ * @param isOverflow it is for the requests that exceed the usual number
  */
 record Route(
         Address address, Optional<ForwardProxy> proxy, InetAddress ip, int port,

@@ -56,13 +56,25 @@ class TurnsTest {
         FutureTask<Answer> grant = enqueue(claim);
         enqueue(request(Request.Kind.RELEASE));
         transport.send(request(Request.Kind.RENEWAL));
-        transport.send(request(Request.Kind.POLL));
         arrived.clear();
         long turn = Time.now();
         endOneTurn.run();
         grant.get();
         assertEquals(List.of("200 /v1/RELEASE", "200 /v1/CLAIM"), arrived);
         assertTrue(claim.key().created() >= turn);
+    }
+
+    @Test
+    void withoutASpareFileAClaimWaitsOnlyBriefly() throws Exception {
+        endOneTurn.run();
+        List<CompletableFuture<Void>> spare =
+            Stream.generate(CompletableFuture<Void>::new).takeWhile(Turns::tryTakeSpareFile).toList();
+        Request claim = request(Request.Kind.CLAIM).withWaitUntil(FOREVER);
+        try {
+            transport.send(claim);
+        } finally {
+            spare.forEach(transport.turns(claim)::leave);
+        }
         assertEquals("50ms", Time.format(claim.holdTime(false)));
     }
 

@@ -2,7 +2,7 @@ package tenure.internal.http;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import java.io.BufferedReader;
 import java.io.IOException;
@@ -10,12 +10,10 @@ import java.io.InputStreamReader;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.net.Socket;
-import java.net.SocketTimeoutException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import tenure.internal.base.Threads;
 import tenure.internal.settings.Address;
@@ -91,32 +89,26 @@ class EndpointTest {
         }
     }
 
-    /** The peer finishes no handshake, so no claim is ever written. */
+    /** HttpClient does not document when it asks for the length of a body. */
     @Test
-    void waitingClaimsTakeTurnsToConnectAndOtherRequestsPassThem() throws Exception {
+    void aRequestWithoutABodyIsConnectedAfterItsHandshakeAndBeforeItsAnswer() throws Exception {
         Threads threads = new Threads();
         Network network = new Network(new Trust(Optional.empty()), threads);
-        List<Socket> accepted = new ArrayList<>();
         try (ServerSocket silent = new ServerSocket(0, 100, InetAddress.getLoopbackAddress())) {
-            Address address = new Address("https", "127.0.0.1", silent.getLocalPort(), 0, "", false);
-            Endpoint endpoint = network.endpoint(address, silent.getInetAddress());
-            Message claim = new Message("POST", "/", Map.of(), new byte[1], ApiKey.NONE, false, true);
-            Stream.generate(() -> claim).limit(60).forEach(it -> network.start(endpoint, it));
-            silent.setSoTimeout(60_000);
-            while (accepted.size() < 32) {
-                accepted.add(silent.accept());
+            for (String scheme : List.of("http", "https")) {
+                Address address = new Address(scheme, "127.0.0.1", silent.getLocalPort(), 0, "", false);
+                Endpoint endpoint = network.endpoint(address, silent.getInetAddress());
+                Exchange exchange = network.start(endpoint, CHECK);
+                try (Socket peer = silent.accept()) {
+                    peer.getInputStream().read();
+                    assertEquals(scheme.equals("http"), exchange.connected().isDone());
+                    assertFalse(exchange.response().isDone());
+                }
+                endpoint.close();
             }
-            network.start(endpoint, CHECK);
-            accepted.add(silent.accept());
-            silent.setSoTimeout(500);
-            assertThrows(SocketTimeoutException.class, silent::accept);
-            endpoint.close();
         } finally {
             network.close();
             threads.close();
-            for (Socket socket : accepted) {
-                socket.close();
-            }
         }
     }
 }
