@@ -69,8 +69,12 @@ async def main(room: Path, drivers: list[str], data: Path) -> bool:
     return all(results)
 
 
-if __name__ == "__main__":
+def allow_all_files() -> None:
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+
+
+if __name__ == "__main__":
+    allow_all_files()
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
         sys.exit(not asyncio.run(main(Path(sys.argv[1]), sys.argv[2:], Path(folder))))

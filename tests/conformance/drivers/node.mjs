@@ -10,7 +10,7 @@ import { Client, LockLost } from "tenure";
  * The fields of all requests. Each operation reads those that it has.
  * @typedef {Record<"op" | "name" | "queue" | "value" | "data" | "group" | "limits" | "fence", string>
  *     & Record<"token" | "owner", string>
- *     & Record<"id" | "client" | "handle" | "request" | "max" | "tasks", number>
+ *     & Record<"id" | "client" | "handle" | "request" | "max" | "tasks" | "for_ms", number>
  *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason" | "labels" | "prefix", string>
  *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "timeout_ms" | "block_ms" | "at_least_ms", number>
  *         & Record<"permits" | "capacity" | "priority" | "count", number>
@@ -120,6 +120,24 @@ const operations = {
             await lock.release({ confirm: true });
         });
         return { finished: (await Promise.all(all)).length };
+    },
+    async cycles(request) {
+        const { prefix, tasks, for_ms, ttl_ms: ttl, wait_ms: wait, timeout_ms: timeout } = request;
+        const end = performance.now() + for_ms;
+        const counts = { finished: 0, failed: 0 };
+        const all = Array.from({ length: tasks }, async (_, task) => {
+            while (performance.now() < end) {
+                try {
+                    const lock = await clientOf(request).lock(`${prefix}${task}`, { ttl, wait, timeout });
+                    await lock.release({ confirm: true });
+                    counts.finished += 1;
+                } catch {
+                    counts.failed += 1;
+                }
+            }
+        });
+        await Promise.all(all);
+        return counts;
     },
     renew: async ({ handle, ttl_ms }) => void (await find(handles, handle).lock.renew({ ttl: ttl_ms })),
     verify: async (request) => ({ held: await clientOf(request).verify(request.name, Number(request.fence)) }),

@@ -107,9 +107,44 @@ async def burst_of_tasks(ask: Json) -> int:
     return len(await asyncio.gather(*map(work, range(ask["tasks"]))))
 
 
+def cycles_of_threads(ask: Json) -> list[str]:
+    outcomes: list[str] = []
+    end = time.monotonic() + ask["for_ms"] / 1000
+
+    def work(number: int) -> None:
+        while time.monotonic() < end:
+            try:
+                claim_in_burst(ask, number).acquire().release()
+                outcomes.append("finished")
+            except tenure.TenureError:
+                outcomes.append("failed")
+
+    with ThreadPoolExecutor(ask["tasks"]) as pool:
+        list(pool.map(work, range(ask["tasks"])))
+    return outcomes
+
+
+async def cycles_of_tasks(ask: Json) -> list[str]:
+    outcomes: list[str] = []
+    end = time.monotonic() + ask["for_ms"] / 1000
+
+    async def work(number: int) -> None:
+        while time.monotonic() < end:
+            try:
+                lock = await claim_in_burst(ask, number).acquire()
+                await lock.release()
+                outcomes.append("finished")
+            except tenure.TenureError:
+                outcomes.append("failed")
+
+    await asyncio.gather(*map(work, range(ask["tasks"])))
+    return outcomes
+
+
 def call(ask: Json) -> Any:
     """Makes a request that is neither a claim nor its end. With asyncio it returns a coroutine."""
     client = clients[ask["client"]]
+    is_async = isinstance(client, tenure.AsyncClient)
     ttl = ask["ttl_ms"] / 1000 if "ttl_ms" in ask else None
     match ask["op"]:
         case "push":
@@ -140,12 +175,13 @@ def call(ask: Json) -> Any:
         case "release_owned":
             return owned[ask["handle"]].release()
         case "close":
-            return client.close() if isinstance(client, tenure.AsyncClient) else None
+            return client.close() if is_async else None
         case "renew":
             return works[ask["handle"]].lock.renew(ttl)
         case "burst":
-            is_async = isinstance(client, tenure.AsyncClient)
             return burst_of_tasks(ask) if is_async else burst_of_threads(ask)
+        case "cycles":
+            return cycles_of_tasks(ask) if is_async else cycles_of_threads(ask)
         case "proclaim":
             return works[ask["handle"]].lock.proclaim(ask["value"])
     raise ValueError(ask["op"])
@@ -157,6 +193,8 @@ def result(ask: Json, value: Any) -> Json:
             return {"item": value}
         case "burst":
             return {"finished": value}
+        case "cycles":
+            return {outcome: value.count(outcome) for outcome in ("finished", "failed")}
         case "verify" | "verify_owned":
             return {"held": value}
         case "find_owned":

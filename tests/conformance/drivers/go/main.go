@@ -36,6 +36,7 @@ type request struct {
 	Permits, Capacity    int
 	Prefix, Pick         string
 	Count, Tasks         int
+	For                  int64 `json:"for_ms"`
 	Priority             *int
 	Mode, Any, Tolerates string
 	Modes                []string

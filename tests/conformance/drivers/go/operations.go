@@ -44,6 +44,8 @@ func serve(ctx context.Context, r request) (object, error) {
 		return object{}, h.lock.Renew(ctx, millis(r.TTL))
 	case "burst":
 		return object{"finished": r.Tasks}, burst(ctx, c, r)
+	case "cycles":
+		return cycles(ctx, c, r), nil
 	case "release":
 		return object{}, h.lock.Release(ctx)
 	case "done":
@@ -266,8 +268,4 @@ func pairs(text string) tenure.Pairs {
 		found[match[1]] = match[2]
 	}
 	return found
-}
-
-func millis(ms int64) time.Duration {
-	return time.Duration(ms) * time.Millisecond
 }

@@ -18,6 +18,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
 import tenure.Booking;
 import tenure.Client;
@@ -91,6 +92,7 @@ public final class Driver {
             case "campaign" -> hold(id, client.campaign(name, request.text("value"), Options.ofClaim(request)));
             case "adopt" -> hold(id, client.adopt(name, request.text("token")));
             case "burst" -> Map.of("finished", burst(request, client));
+            case "cycles" -> cycles(request, client);
             case "verify" -> Map.of("held", client.verify(name, Long.parseLong(request.text("fence"))));
             case "check" -> {
                 Thread.sleep(request.number("block_ms"));
@@ -197,6 +199,31 @@ public final class Driver {
             throw failure.getCause() instanceof TenureException refusal ? refusal : new IllegalStateException(failure);
         }
         return tasks.size();
+    }
+
+    private static Map<String, Long> cycles(Json request, Client client) throws InterruptedException {
+        AtomicLong finished = new AtomicLong();
+        AtomicLong failed = new AtomicLong();
+        LockOptions options = Options.ofClaim(request);
+        double end = monotonic() + request.number("for_ms") / 1000.0;
+        List<Thread> tasks = LongStream.range(0, request.number("tasks"))
+            .mapToObj(task -> request.text("prefix") + task)
+            .map(name -> new Thread(() -> {
+                while (monotonic() < end) {
+                    try {
+                        client.lock(name, options).release();
+                        finished.incrementAndGet();
+                    } catch (TenureException | InterruptedException failure) {
+                        failed.incrementAndGet();
+                    }
+                }
+            }))
+            .toList();
+        tasks.forEach(Thread::start);
+        for (Thread task : tasks) {
+            task.join();
+        }
+        return Map.of("finished", finished.get(), "failed", failed.get());
     }
 
     private Map<String, Object> hold(long id, HeldLock lock) {

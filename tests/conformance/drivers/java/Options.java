@@ -19,8 +19,10 @@ final class Options {
             .urls(request.texts("urls").toArray(String[]::new))
             .apiKey(request.text("api_key"))
             .ca(request.text("ca"))
-            .proxy(request.text("proxy"))
             .zone(request.text("zone"));
+        if (request.has("proxy")) {
+            builder.proxy(request.text("proxy"));
+        }
         if (request.has("discovery")) {
             builder.discovery(request.isTrue("discovery"));
         }
