@@ -6,6 +6,7 @@ import os
 import re
 import shutil
 import signal
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -19,7 +20,7 @@ MANUAL = Path(__file__).resolve().parents[2] / "docs/operate/load-balancers.md"
 PREFIX = "/tenure"
 HOST = "locks.tenure.test"
 # The options of the manual that a site may not have.
-_HAPROXY_OPTIONS = r" *(balance|option) .*\n"
+_HAPROXY_OPTIONS = r" *(http-request|balance|hash-type|option|timeout|default-server check) .*\n"
 _HAPROXY_PREFIX = f"    http-request replace-path {PREFIX}(/.*) \\1\n"
 _NGINX_FOLDERS = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 
@@ -125,11 +126,8 @@ class _Setup:
         return cls(folder, single_free_port(), network, certificate)
 
     def of_manual(self, program: str) -> str:
-        """The manual's configuration, with these files and addresses."""
-        [text] = re.findall(f"```{program}\n(.*?)```", MANUAL.read_text(), re.S)
-        text = re.sub(r"10\.0\.0\.(\d):7600", lambda it: self.network.http[int(it[1]) - 1], text)
-        text = re.sub(r":?\b443 ssl", f"127.0.0.1:{self.port} ssl", text)
-        return text.replace(f"/etc/{program}", str(self.folder))
+        text = of_manual(program, self.folder, self.network.http)
+        return re.sub(r":?\b443 ssl", f"127.0.0.1:{self.port} ssl", text)
 
     async def proxy(self, daemon: Daemon, file: Path, prefix: str) -> Proxy:
         await daemon.start()
@@ -143,20 +141,45 @@ def path_of(name: str) -> str:
     return found
 
 
+def of_manual(program: str, folder: Path, servers: Sequence[str]) -> str:
+    """The manual's configuration, with the files in `folder`, and these three servers."""
+    [text] = re.findall(f"```{program}\n(.*?)```", MANUAL.read_text(), re.S)
+    text = re.sub(r"10\.0\.0\.(\d):7600", lambda found: servers[int(found[1]) - 1], text)
+    return text.replace(f"/etc/{program}", str(folder))
+
+
+def configure_haproxy(file: Path, section: str) -> list[str]:
+    """Writes Debian's defaults and the section to the file. Returns the command that uses it."""
+    debian = Path("/etc/haproxy/haproxy.cfg").read_text()
+    [defaults] = re.findall(r"^defaults\n(?:\s+.*\n)+", debian, re.M)
+    file.write_text(defaults + section)
+    return [path_of("haproxy"), "-db", "-f", str(file)]
+
+
+def configure_nginx(file: Path, site: str) -> list[str]:
+    """Like `configure_haproxy`. nginx keeps its own files beside that one."""
+    site += "".join(f"{name}_temp_path {file.parent};\n" for name in _NGINX_FOLDERS)
+    text = Path("/etc/nginx/nginx.conf").read_text()
+    text = re.sub(r"^(user|include) .*|include /etc/nginx/sites-enabled.*", "", text, flags=re.M)
+    text = re.sub("/var/log/nginx|/run", str(file.parent), text)
+    assert text.count("include /etc/nginx/conf.d/*.conf;") == 1
+    file.write_text(text.replace("include /etc/nginx/conf.d/*.conf;", site))
+    # A user namespace has no user but root. Other users' nginx ignores that setting.
+    in_one_process = "daemon off; master_process off; user root;"
+    return [path_of("nginx"), "-e", "stderr", "-c", str(file), "-g", in_one_process]
+
+
 async def haproxy(s: Scene, as_in_manual: bool, certificate: Certificate | None = None) -> Proxy:
     """Unless `as_in_manual`, it has no option of its own, and serves below a prefix."""
     setup = await _Setup.make(s, certificate)
-    debian = Path("/etc/haproxy/haproxy.cfg").read_text()
-    [defaults] = re.findall(r"^defaults\n(?:\s+.*\n)+", debian, re.M)
     section = setup.of_manual("haproxy")
     if not as_in_manual:
-        section = re.sub(_HAPROXY_OPTIONS, "", section).replace(" check ", " ") + _HAPROXY_PREFIX
+        section = re.sub(_HAPROXY_OPTIONS, "", section) + _HAPROXY_PREFIX
     if not s.cluster.ca:
-        section = re.sub(r"ssl ca-file .*|default-server sni .*", "", section)
+        section = re.sub(r" *default-server (ssl|sni) .*\n", "", section)
     file = setup.folder / "haproxy.cfg"
-    file.write_text(defaults + section)
-    command = [path_of("haproxy"), "-db", "-f", str(file)]
-    return await setup.proxy(Daemon(s, command, setup.port), file, "" if as_in_manual else PREFIX)
+    daemon = Daemon(s, configure_haproxy(file, section), setup.port)
+    return await setup.proxy(daemon, file, "" if as_in_manual else PREFIX)
 
 
 async def nginx(s: Scene, as_in_manual: bool, certificate: Certificate | None = None) -> Proxy:
@@ -164,15 +187,8 @@ async def nginx(s: Scene, as_in_manual: bool, certificate: Certificate | None = 
     setup = await _Setup.make(s, certificate)
     site = setup.of_manual("nginx")
     if not as_in_manual:
-        site = site.replace("location /", f"location {PREFIX}/")
-        site = site.replace("https://tenure;", "https://tenure/;")
-    site += "".join(f"{name}_temp_path {setup.folder};\n" for name in _NGINX_FOLDERS)
-    text = Path("/etc/nginx/nginx.conf").read_text()
-    text = re.sub(r"^(user|include) .*|include /etc/nginx/sites-enabled.*", "", text, flags=re.M)
-    text = re.sub("/var/log/nginx|/run", str(setup.folder), text)
-    assert text.count("include /etc/nginx/conf.d/*.conf;") == 1
+        [rewrite] = re.findall("`(rewrite .*?)`", MANUAL.read_text())
+        site = site.replace("location / {", f"location {PREFIX}/ {{ {rewrite}")
     file = setup.folder / "nginx.conf"
-    file.write_text(text.replace("include /etc/nginx/conf.d/*.conf;", site))
-    in_one_process = "daemon off; master_process off;"
-    command = [path_of("nginx"), "-e", "stderr", "-c", str(file), "-g", in_one_process]
-    return await setup.proxy(Daemon(s, command, setup.port), file, "" if as_in_manual else PREFIX)
+    daemon = Daemon(s, configure_nginx(file, site), setup.port)
+    return await setup.proxy(daemon, file, "" if as_in_manual else PREFIX)

@@ -202,7 +202,7 @@ class Run:
                 name
                 for name in sites.clients_of(scenario, names)
                 if re.search(self._only, title := f"{name}::site::{scenario}")
-                and not self.skips("namespaces", title)
+                and not any(self.skips(need, title) for need in sites.needs_of(scenario))
             ]
             if not chosen:
                 return

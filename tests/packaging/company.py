@@ -94,7 +94,7 @@ class Company:
         self.queues[DEVICE].append(self.laptop)
 
     def send_burst(self) -> None:
-        """Leaves nginx with many idle connections to the office's server."""
+        """Leaves nginx with many idle connections to each server."""
         key = (self.queues[SCHEDULER][0].home / "KEY").read_text()
         claims = f"{URL}/v1/locks/{SCHEDULER}?ttl=5s&wait=2s&holder=[1-{BURST}]"
         answers = self.site.curl(key, "--parallel", "--parallel-immediate", "-X", "POST", claims)

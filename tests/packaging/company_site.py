@@ -128,7 +128,7 @@ class CompanySite(Inventory):
         self._proxy.execute(f"{os.environ['NGINX_PROGRAM']} -s reload")
 
     def busiest_server(self) -> str:
-        """The one to which nginx sends the office's HTTP requests."""
+        """The one to which nginx has sent most of the office's HTTP requests."""
         log = self._proxy.execute("cat /run/upstreams.log")
         return max(self.servers, key=lambda name: log.count(f"{self.servers[name].address}:"))
 

@@ -1,8 +1,14 @@
 """Names and waits behind HAProxy and nginx."""
 
 import asyncio
+import contextlib
+import http.client
+import json
 import os
+import re
+import ssl
 import time
+import uuid
 from urllib.parse import quote
 
 import proxies
@@ -28,6 +34,8 @@ NAMES = (
     *("dir/", "a?b#c", "100%", "a%2Fb", "a+b c", "a&name=b", "a\\b", "a;b", "grüße/日本"),
 )
 WAITERS = 10
+# So many claims of one client ask again at nearly the same time, and may swap their connections.
+QUIET_WAITERS = 20
 # Their cases end TLS at the proxy, since so many handshakes overload a debug build.
 CROWD, KILLED = 500, 400
 # From this position on, a server suggests requests of over 6 s.
@@ -118,6 +126,39 @@ async def with_an_older_server_a_changed_name_is_an_error(s: Scene) -> None:
     await direct.lock(f"{s.name}/free", wait_ms=LONG, timeout_ms=5 * s.short)
 
 
+def claim_once(s: Scene, proxy: proxies.Proxy, target: str) -> Json:
+    """One attempt on a new connection, as a script makes it."""
+    trust = ssl.create_default_context(cafile=proxy.certificate.file)
+    connection = http.client.HTTPSConnection("127.0.0.1", proxy.daemon.port, context=trust)
+    headers = {"Authorization": f"Bearer {s.cluster.api_key}", "Content-Type": "application/json"}
+    with contextlib.closing(connection):
+        connection.request("POST", target, json.dumps({"holder": "script"}), headers)
+        answer: Json = json.load(connection.getresponse())
+        return answer
+
+
+@heavy
+@needs("nginx")
+@with_one_client
+@tls_only
+async def nginx_repeats_a_claim_unchanged_if_its_server_is_drained(s: Scene) -> None:
+    cluster = await s.own_cluster(3)
+    drained = await cluster.leader() % 3 + 1  # a follower, so that the leader stays
+    await cluster.ask(f"POST /v1/members/{drained}:drain")
+
+    async def refuses() -> bool:
+        return (await cluster.send(cluster.addresses[drained - 1], "GET /readyz", {}))[0] == 503
+
+    await until(refuses)
+    starts = {True: "/v1/locks/", False: f"{proxies.PREFIX}/v1/locks/-?name="}
+    for as_in_manual, start in starts.items():
+        proxy = await proxies.nginx(s, as_in_manual)
+        while not proxy.network.received[drained - 1]:
+            name = f"s3://bucket/{uuid.uuid4()}"
+            grant = await asyncio.to_thread(claim_once, s, proxy, start + name)
+            assert (grant.get("lock"), grant.get("holder")) == (name, "script"), grant
+
+
 async def is_free(s: Scene, name: str) -> bool:
     return not (await s.view(name))["holders"]
 
@@ -196,6 +237,38 @@ async def queue_stays(s: Scene, before: list[str], seconds: float) -> None:
     await until(has_stayed, pause=4)
 
 
+async def log_length(s: Scene) -> int:
+    metrics = (await s.cluster.send(s.cluster.addresses[0], "GET /metrics", {}))[1].decode()
+    [slot] = re.findall(r"^tenure_log_decided_slot (\d+)$", metrics, re.M)
+    return int(slot)
+
+
+async def waits_without_writes(s: Scene, proxy: proxies.Proxy) -> None:
+    first = await (await s.client()).lock(s.name)
+    client = await proxy.client(s)
+    waiters = client.send("burst", name=s.name, tasks=QUIET_WAITERS, ttl_ms=LONG, wait_ms=LONG)
+    await queue_reaches(s, QUIET_WAITERS)
+    await s.sees(lambda view: view["waiters"][-1]["waiting_ms"] > 1000)
+    before = await log_length(s)
+    await queue_stays(s, await all_tickets(s), seconds=7)
+    writes = await log_length(s) - before
+    # An idle leader logs the time, and a busy machine may cause an election. Moves cause over 50.
+    assert writes < QUIET_WAITERS / 4, f"{writes} writes"
+    await first.then("release")
+    await waiters
+
+
+@lengthy
+@heavy
+@needs("haproxy", "nginx")
+@http_only
+@tls_only
+async def waiting_claims_behind_a_proxy_cause_no_writes(s: Scene) -> None:
+    await s.own_cluster(3)
+    for start in (proxies.haproxy, proxies.nginx):
+        await waits_without_writes(s, await start(s, as_in_manual=True))
+
+
 @lengthy
 @heavy
 @needs("haproxy")
@@ -224,7 +297,8 @@ async def a_distant_claim_keeps_its_position_although_the_proxy_ends_its_request
 @plain_only
 async def a_crowd_keeps_its_order_through_a_hung_server(s: Scene) -> None:
     cluster = await s.own_cluster(3)
-    proxy = await proxies.haproxy(s, as_in_manual=True)  # which sends all to one server
+    proxy = await proxies.haproxy(s, as_in_manual=True)
+    await proxy.reconfigure("hash var(txn.key)", "source")  # which sends all to one server
     await proxy.reconfigure("option abortonclose", "")
     await (await s.client()).lock(s.name)
     client = await proxy.client(s, own_process=True)

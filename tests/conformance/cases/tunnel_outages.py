@@ -79,32 +79,6 @@ async def a_tunnel_outlasts_a_restart_of_haproxy_and_a_killed_leader(s: Scene) -
 @slow
 @needs("nginx")
 @native_only
-async def a_tunnel_through_nginx_leaves_a_drained_server(s: Scene) -> None:
-    """nginx has no health checks."""
-    await s.own_cluster(3)
-    ingress = await nginx(s, as_in_manual=True)
-    user = only_through(s, ingress)
-    async with keeping_lock_and_position(user, 2 * s.renewed):
-        await s.cluster.ask(f"POST /v1/members/{ingress.network.last_used + 1}:drain")
-    await user.locks()
-    await user.says("whoami", "program")
-
-
-@lengthy
-@slow
-@needs("nginx")
-@native_only
-async def a_tunnel_through_nginx_leaves_a_silent_server(s: Scene) -> None:
-    await s.own_cluster(3)
-    ingress = await nginx(s, as_in_manual=True)
-    async with keeping_lock_and_position(only_through(s, ingress), 2 * s.renewed):
-        ingress.network.silence(ingress.network.last_used)
-
-
-@lengthy
-@slow
-@needs("nginx")
-@native_only
 async def commands_over_http_outlast_outages_behind_nginx(s: Scene) -> None:
     await hide_members(s)
     ingress = await nginx(s, as_in_manual=True)

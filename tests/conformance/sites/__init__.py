@@ -12,12 +12,11 @@ from pathlib import Path
 
 from program import Program
 
-from . import firewall, scenarios
-from .failover import FAULTS, ROWS, cell
+from . import failover, firewall, proxied_failover, scenarios
 from .holders import COMMAND_LINE, NATIVE_CLIENTS
 from .site import Site
 
-__all__ = ["COMMAND_LINE", "SCENARIOS", "chosen", "clients_of", "play"]
+__all__ = ["COMMAND_LINE", "SCENARIOS", "chosen", "clients_of", "needs_of", "play"]
 
 Scenario = Callable[[Site], Awaitable[None]]
 NAMESPACES = ["--user", "--map-root-user", "--net", "--mount", "--pid", "--mount-proc"]
@@ -31,16 +30,42 @@ _OTHERS: list[Scenario] = [
     firewall.one_open_port_is_enough,
     firewall.port_443_is_an_ingress_or_a_native_port,
 ]
-_CELLS = {f"{row.__name__}::{fault.__name__}": (row, fault) for row in ROWS for fault in FAULTS}
-SCENARIOS = {scenario.__name__: scenario for scenario in _OTHERS}
-SCENARIOS |= {name: partial(cell, *both) for name, both in _CELLS.items()}
+_DIRECT_CELLS: dict[str, Scenario] = {
+    f"{row.__name__}::{fault.__name__}": partial(failover.cell, row, fault)
+    for row in failover.ROWS
+    for fault in failover.FAULTS
+}
+_PROXIED_CELLS: dict[str, Scenario] = {
+    f"{row.__name__}::{fault.__name__}::{role}": partial(proxied_failover.cell, row, fault, role)
+    for row in proxied_failover.ROWS
+    for fault in failover.FAULTS
+    for role in proxied_failover.ROLES
+}
+# Each row and each fault, in the cells that ask most of a client.
+_SAMPLE = [
+    "one_address::killed",
+    "one_name::paused",
+    "host_names::packets_dropped",
+    "nginx::drained::leader",
+    "haproxy::paused::leader",
+    "tcp_balancer::cut_off::leader",
+]
+SCENARIOS = {scenario.__name__: scenario for scenario in _OTHERS} | _DIRECT_CELLS | _PROXIED_CELLS
 
 
 def chosen() -> list[str]:
-    """Of the failover table only the diagonal, unless `FULL` is set."""
-    diagonal = list(zip(ROWS, FAULTS, strict=True))
-    cells = [name for name, both in _CELLS.items() if os.environ.get("FULL") or both in diagonal]
-    return [scenario.__name__ for scenario in _OTHERS] + cells
+    """Of the failover table a sample. `CROWDS` adds the rows with a proxy, and `FULL` all rows."""
+    if os.environ.get("FULL"):
+        return list(SCENARIOS)
+    names = [scenario.__name__ for scenario in _OTHERS] + _SAMPLE
+    if os.environ.get("CROWDS"):
+        names += [name for name in _PROXIED_CELLS if name not in _SAMPLE]
+    return names
+
+
+def needs_of(scenario: str) -> list[str]:
+    """The words of `TENURE_SKIP` that skip it. `namespaces` includes HAProxy."""
+    return ["namespaces", "nginx"] if scenario.startswith("nginx::") else ["namespaces"]
 
 
 def clients_of(scenario: str, clients: list[str]) -> list[str]:

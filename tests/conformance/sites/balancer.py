@@ -1,4 +1,4 @@
-"""HAProxy in front of the servers, set up as docs/operate/load-balancers.md says."""
+"""HAProxy as a load balancer for both ports, set up as docs/operate/load-balancers.md says."""
 
 import asyncio
 import contextlib
@@ -25,21 +25,20 @@ COMMON = f"""
 global
     maxconn 200
     nbthread 1
-    stats socket {SOCKET} level admin
+    stats socket {SOCKET}
 defaults
     mode tcp
-    balance first
-    timeout connect 5s
+    balance roundrobin
+    timeout connect 1s
+    option redispatch 1
     timeout client 24h
     timeout server 24h
     option httpchk GET /readyz
-    default-server check port 7600 inter 2s fall 2 rise 1
+    default-server check port 7600 inter 1s fastinter 100ms fall 2 on-marked-down shutdown-sessions
 """
 
 
 class Balancer:
-    """It sends everything to the first server that is ready."""
-
     def __init__(self, machine: Machine, program: Program) -> None:
         self.machine, self.program = machine, program
 
@@ -68,14 +67,6 @@ class Balancer:
 
         await until(listens)
         return cls(machine, program)
-
-    async def set_refusal(self, servers: list[Server], is_refused: bool) -> None:
-        """Keeps new work from these servers, or allows it again. Their health checks go on."""
-        state = "drain" if is_refused else "ready"
-        for name in PORTS:
-            for server in servers:
-                said = await _command(f"set server {name}/{server.name} state {state}")
-                assert not said.strip(), said
 
     async def used(self) -> set[str]:
         """The names of the servers that have got a connection or a request of a client."""

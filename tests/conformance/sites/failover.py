@@ -1,4 +1,4 @@
-"""The failover table: each kind of address, with each fault of the server that the clients use."""
+"""The failover table's faults, and its rows in which the clients reach the servers directly."""
 
 import asyncio
 import signal
@@ -7,13 +7,12 @@ from dataclasses import dataclass, field
 
 from api import until
 
-from .balancer import TRUST, Balancer
-from .holders import NATIVE_CLIENTS, TTL_MS
+from .holders import DEFAULT_TTL_MS
 from .servers import NAME, Server, Servers
 from .site import Client, Site
 
-# A fault comes shortly before the first renewal, which leaves a balancer no time to notice it.
-FAULT_SECONDS = TTL_MS / 3000 - 2
+# A fault comes shortly before the first renewal.
+FAULT_SECONDS = DEFAULT_TTL_MS / 3000 - 2
 
 
 @dataclass
@@ -21,7 +20,6 @@ class Way:
     """How the clients reach the cluster."""
 
     address: str
-    balancer: Balancer | None = None
     variables: dict[str, str] = field(default_factory=dict)
 
 
@@ -43,24 +41,6 @@ async def one_name(site: Site) -> Way:
 async def host_names(site: Site) -> Way:
     await site.servers.start(3, advertises_names=True)
     return Way(",".join(f"{server.name}:7601" for server in site.servers.working))
-
-
-async def _balancer(site: Site, reads_http: bool) -> Balancer:
-    await site.servers.start(3)
-    members = [server.machine for server in site.servers.working]
-    await site.each(lambda client: client.machine.drop_packets_to(*members))
-    return await site.add_balancer(reads_http)
-
-
-async def tcp_balancer(site: Site) -> Way:
-    return Way(f"{NAME}:7601", await _balancer(site, reads_http=False))
-
-
-async def http_balancer(site: Site) -> Way:
-    for client in site.clients:
-        if client.name in NATIVE_CLIENTS:
-            client.own_variables["TENURE_ENDPOINTS"] = f"https://{NAME}:7600"
-    return Way(f"{NAME}:7601", await _balancer(site, reads_http=True), TRUST)
 
 
 async def killed(_: Servers, victim: Server) -> None:
@@ -86,17 +66,20 @@ async def packets_dropped(_: Servers, victim: Server) -> None:
     await victim.machine.unplug()
 
 
-# In these orders, the diagonal has the cells that ask most of a client.
-ROWS: list[Row] = [one_address, one_name, host_names, tcp_balancer, http_balancer]
+ROWS: list[Row] = [one_address, one_name, host_names]
 FAULTS: list[Fault] = [killed, paused, packets_dropped, drained, cut_off]
 
 
-async def _set_refusal(site: Site, way: Way, servers: list[Server], is_refused: bool) -> None:
-    if way.balancer:
-        await way.balancer.set_refusal(servers, is_refused)
-    else:
-        machines = [server.machine for server in servers]
-        await site.each(lambda client: client.machine.set_refusal(machines, is_refused))
+async def until_not_ready(servers: Servers, victim: Server) -> None:
+    async def has_failed() -> bool:
+        return not await servers.is_ready(victim)
+
+    await until(has_failed)
+
+
+async def _set_refusal(site: Site, servers: list[Server], is_refused: bool) -> None:
+    machines = [server.machine for server in servers]
+    await site.each(lambda client: client.machine.set_refusal(machines, is_refused))
 
 
 async def cell(row: Row, fault: Fault, site: Site) -> None:
@@ -104,22 +87,17 @@ async def cell(row: Row, fault: Fault, site: Site) -> None:
     way = await row(site)
     victim, *others = site.servers.working
     site.servers.avoid(victim)
-    await _set_refusal(site, way, others, is_refused=True)
+    await _set_refusal(site, others, is_refused=True)
     await site.lock(way.address, **way.variables)
 
     async def uses_the_victim(client: Client) -> None:
-        assert await client.machine.peers() == {(way.balancer or victim).machine.address}
-        assert not way.balancer or await way.balancer.used() == {victim.name}
+        assert await client.machine.peers() == {victim.machine.address}
 
     oldest_ms = max((lease["held_ms"] for lease in (await site.leases()).values()), default=0)
     await asyncio.sleep(FAULT_SECONDS - oldest_ms / 1000)
     await site.each(uses_the_victim)
     before = await site.leases()
-    await _set_refusal(site, way, others, is_refused=False)
+    await _set_refusal(site, others, is_refused=False)
     await fault(site.servers, victim)
-
-    async def has_failed() -> bool:
-        return not await site.servers.is_ready(victim)
-
-    await until(has_failed)
+    await until_not_ready(site.servers, victim)
     await site.each(lambda client: client.outlasts(before[client.name]))

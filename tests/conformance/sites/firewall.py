@@ -1,14 +1,12 @@
 """Clients, where a firewall drops the packets of all ports but one."""
 
-import re
 from pathlib import Path
 
 from api import until
-from proxies import MANUAL
 
-from .balancer import CERTIFICATE, TRUST, make_certificate
+from .balancer import TRUST
 from .machines import Machine
-from .servers import CA, NAME
+from .servers import NAME
 from .site import Client, Site
 
 _FRONT = "global\n maxconn 200\n nbthread 1\nlisten front\n"
@@ -53,19 +51,9 @@ async def one_open_port_is_enough(site: Site) -> None:
         await _lock_through(site, address, 7600)
 
     await _drop_answers(site, server.machine, "7600")
-    ingress = await Machine.add(100)
-    site.names.names[NAME] = [ingress]
+    ingress = await site.add_ingress("haproxy")
     for ports in ("1-442", "444-65534"):
         await _drop_answers(site, ingress, ports)
-    await make_certificate()
-    [section] = re.findall("```haproxy\n(.*?)```", MANUAL.read_text(), re.S)
-    section = re.sub(r"10\.0\.0\.\d:7600", server.http, section)
-    section = section.replace("/etc/haproxy/locks.pem", CERTIFICATE)
-    section = section.replace("/etc/haproxy/tenure-ca.crt", str(CA))
-    file = Path("/run/ingress.cfg")
-    file.write_text(f"global\n maxconn 200\ndefaults\n mode http\n{section}")
-    site.logged.append(("ingress", await ingress.start("haproxy", "-db", "-f", file, variables={})))
-    await until(lambda: ingress.listens_at(443))
     await _lock_through(site, f"https://{NAME}", 443, **TRUST)
 
 

@@ -1,4 +1,4 @@
-"""Programs that hold a lock with the default ttl: a driver, or `tenure lock`."""
+"""Programs that hold a lock: a driver, or `tenure lock`."""
 
 import os
 from collections.abc import Mapping
@@ -11,7 +11,9 @@ from .machines import Machine
 
 COMMAND_LINE = "tenure-lock"
 NATIVE_CLIENTS = ("rust", COMMAND_LINE)
-TTL_MS = 30_000
+# In these libraries, all clients of a process share their connections.
+SHARING_CONNECTIONS = ("node", "python-threads")
+DEFAULT_TTL_MS = 30_000
 
 
 class Holder(Protocol):
@@ -20,10 +22,12 @@ class Holder(Protocol):
     @property
     def program(self) -> Program: ...
 
-    async def lock(self, name: str) -> int:
+    async def lock(self, name: str, ttl_ms: int = DEFAULT_TTL_MS) -> int:
         """Returns the fence."""
 
     async def is_held(self) -> bool: ...
+
+    async def release(self) -> None: ...
 
     async def finish(self) -> None:
         """Releases the lock, and ends the program."""
@@ -32,27 +36,37 @@ class Holder(Protocol):
 class Library:
     _lock: Call
 
-    def __init__(self, client: Installed, program: Program) -> None:
-        self.program = program
-        self._driver = Driver(client, program)
+    def __init__(self, driver: Driver) -> None:
+        self.program = driver.program
+        self._driver = driver
 
     @classmethod
     async def start(
         cls, client: Installed, machine: Machine, variables: Mapping[str, str]
     ) -> "Library":
-        return cls(client, await machine.start(*client.driver, variables=variables))
+        return cls(Driver(client, await machine.start(*client.driver, variables=variables)))
 
-    async def lock(self, name: str) -> int:
+    async def lock(self, name: str, ttl_ms: int = DEFAULT_TTL_MS) -> int:
         client = await self._driver.send("connect")
-        claim = self._driver.send("lock", client=client.id, name=name, ttl_ms=TTL_MS, wait_ms=0)
+        claim = self._driver.send("lock", client=client.id, name=name, ttl_ms=ttl_ms, wait_ms=0)
         self._lock = await claim
         return claim.fence
 
     async def is_held(self) -> bool:
         return await self._lock.is_held()
 
-    async def finish(self) -> None:
+    async def renew(self) -> None:
+        await self._lock.then("renew")
+
+    def in_same_process(self) -> "Library":
+        """A holder with another client of this driver."""
+        return Library(self._driver)
+
+    async def release(self) -> None:
         await self._lock.then("release")
+
+    async def finish(self) -> None:
+        await self.release()
         await self.program.succeeds()
 
 
@@ -64,18 +78,21 @@ class CommandLine:
 
     @classmethod
     async def start(cls, machine: Machine, variables: Mapping[str, str]) -> "CommandLine":
-        script = """read -r name; exec "$0" lock --quiet "$name" -- sh -c 'echo $LOCK_FENCE; cat'"""
+        script = """read -r words; exec "$0" lock --quiet $words -- sh -c 'echo $LOCK_FENCE; cat'"""
         return cls(
             await machine.start("sh", "-c", script, os.environ["TENURE"], variables=variables)
         )
 
-    async def lock(self, name: str) -> int:
-        self.program.input.write(f"{name}\n".encode())
+    async def lock(self, name: str, ttl_ms: int = DEFAULT_TTL_MS) -> int:
+        self.program.input.write(f"{name} --ttl {ttl_ms}ms\n".encode())
         return int(await self.program.line())
 
     async def is_held(self) -> bool:
         self.program.input.write(b"working\n")
         return await self.program.line() == "working"
 
-    async def finish(self) -> None:
+    async def release(self) -> None:
         await self.program.succeeds()
+
+    async def finish(self) -> None:
+        await self.release()

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import re
 import ssl
 from dataclasses import dataclass
 from pathlib import Path
@@ -86,6 +87,18 @@ class Servers(Api):
             async with asyncio.timeout(2):
                 return (await self.send(server.http, "GET /readyz", {}))[0] == 200
         return False
+
+    async def request_count(self, server: Server, operation: str) -> int:
+        """How many requests of this kind the server has answered for its own clients."""
+        metrics = (await self.send(server.http, "GET /metrics", {}))[1].decode()
+        series = f'tenure_request_duration_seconds_count{{operation="{operation}"}}'
+        [count] = re.findall(rf"^{re.escape(series)} (\d+)$", metrics, re.M)
+        return int(count)
+
+    async def make_leader(self, server: Server) -> None:
+        while await self.leader() != server.machine.number:
+            await self.ask("POST /v1/cluster:transfer-leader", to=server.machine.number)
+            await asyncio.sleep(0.1)  # between polls
 
     async def operate(self, *words: str) -> str:
         root = f"/run/data{self.working[-1].machine.number}"

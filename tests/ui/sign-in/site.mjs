@@ -101,13 +101,13 @@ export class Site {
     return { ...(await json(answer)), status: answer.statusCode };
   }
 
-  /** Starts the manual's nginx, and returns its URL. @param {string} additions to its location */
+  /** Starts the manual's nginx, and returns its URL. @param {string} additions to its server */
   async startProxy(additions, port = PORT + 6) {
     const upstream = `${HOST}:${LAYOUT === "group" ? PORT + 3 : PORT}`;
     this.write("tenure-ca.crt", (await (await fetch(`https://${upstream}/ca.crt`)).text()) + this.read("company-ca.crt"));
     this.write("locks.pem", this.tls.cert + this.tls.key);
     const site = example("Behind a proxy", "nginx", "load-balancers").replace(/10\.0\.0\.\d:7600/g, upstream).replace("443", `${HOST}:${port}`)
-      .replace("location / {", (start) => start + additions).replaceAll("/etc/nginx", this.#folder);
+      .replace("location / {", (start) => additions + start).replaceAll("/etc/nginx", this.#folder);
     const folders = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((name) => `${name}_temp_path ${name};`).join(" ");
     this.write(`${port}.conf`, `daemon off; master_process off; user root; pid ${port}.pid; events {} http { access_log off; ${folders} ${site} }`);
     this.#spawn(process.env.NGINX_PROGRAM, ["-p", this.#folder, "-e", `${port}.log`, "-c", `${port}.conf`]);
