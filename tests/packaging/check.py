@@ -15,6 +15,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import textwrap
 import traceback
 from collections.abc import Iterator
 from pathlib import Path
@@ -453,6 +454,19 @@ def test_chart_has_an_ingress_that_reaches_the_http_port_with_tls() -> None:
     changed = with_values({"ingress": {"className": "haproxy", "annotations": own}})["Ingress/tenure"]
     assert changed["metadata"]["annotations"] == ingress["metadata"]["annotations"] | own
     assert {"ingressClassName": "haproxy", "tls": [{"hosts": ["locks.example"]}]}.items() <= changed["spec"].items()
+
+
+def test_chart_has_an_ingress_that_balances_as_the_manual_does() -> None:
+    def annotations(values: dict) -> dict:
+        return with_values(values)["Ingress/tenure"]["metadata"]["annotations"]
+
+    manual = Path("docs/operate/load-balancers.md").read_text()
+    usual, snippet = annotations({}), "haproxy.org/backend-config-snippet"
+    assert "balance " in usual[snippet] and textwrap.indent(usual[snippet], "    ") in manual
+    assert f"option httpchk GET {usual['haproxy.org/check-http']}\n" in manual
+    assert usual["nginx.ingress.kubernetes.io/upstream-hash-by"] == "$connection"
+    for holder in ("ingress", "service"):  # the snippet would override the operator's choice
+        assert snippet not in annotations({holder: {"annotations": {"haproxy.org/load-balance": "leastconn"}}})
 
 
 def test_chart_that_is_not_enabled_has_no_objects() -> None:

@@ -61,8 +61,8 @@ ingress:
   className: ""
   # The secret with the host's certificate. Empty for the controller's default certificate.
   tlsSecret: ""
-  # Each replaces the same one in templates/_defaults.tpl, which has those for ingress-nginx and for the controller of
-  # HAProxy Technologies. These two do not verify the servers by default. A controller that does needs the cluster's
+  # Each replaces the same one in templates/_defaults.tpl, which has those for the controller of HAProxy Technologies
+  # and for ingress-nginx. These two do not verify the servers by default. A controller that does needs the cluster's
   # `ca.crt` and the server name tenure.internal: for Traefik, name such a ServersTransport in `service.annotations`.
   annotations: {}
 
