@@ -143,7 +143,10 @@ def remove_internal_tests(file: Path, language: Language) -> None:
     removed = [test for test in tests if re.search(internal, test)]
     for test in removed:
         text = text.replace(test, "")
-    file.write_text(language.header + re.sub(language.internal_import, "", text, flags=re.M))
+    code = re.sub(language.internal_import, "", text, flags=re.M)
+    # The remaining tests may share a helper that needs an internal name.
+    has_internal_helper = any(re.search(rf"\b{name}\(", code) for name in names)
+    file.write_text(language.header + (text if has_internal_helper else code))
     if removed:
         print(f"{file.name}: left out {len(removed)} of {len(tests)} tests for internal names")
 
