@@ -305,7 +305,7 @@ fn an_operator_reads_changes_and_reads_again() {
     let user = Command::new("id").arg("-un").output();
     let user = String::from_utf8(user.expect("it runs").stdout).expect("it is text");
     // An account from a directory service is shown by its number.
-    let accounts = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
+    let accounts = fs::read_to_string("/etc/passwd").unwrap_or_default();
     let local = |line: &str| line.split(':').next() == Some(user.trim_end());
     let by = match accounts.lines().any(local) {
         true => format!("{}@", user.trim_end()),
