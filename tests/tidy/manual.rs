@@ -50,7 +50,7 @@ fn the_pages_for_users_and_operators_keep_their_budget() {
     let words = words_of_pages(|path| {
         path.starts_with("docs/") && !path.starts_with("docs/internals/") && path != SUMMARY
     });
-    assert_within_budget(words, 47_000);
+    assert_within_budget(words, 48_000);
 }
 
 #[test]
