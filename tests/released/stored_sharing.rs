@@ -4,6 +4,7 @@ use crate::clients::assert_answer;
 use crate::compare::assert_includes;
 use crate::fixtures::{Server, Store};
 use serde_json::{Value, json};
+use tenure_server::client::percent_encode;
 use tenure_tests::http::Response;
 use tenure_tests::loopback::private_address;
 use tenure_tests::release::{COUNTS_LEVEL, Release, SHARING_LEVEL, SIGN_IN_LEVEL};
@@ -49,7 +50,7 @@ impl Site {
 
     fn send_with_token(&self, method: &str, grant: &Value) -> Response {
         let field = |name: &str| grant[name].as_str().expect("it is a grant");
-        let target = format!("/v1/locks/{}", field("lock"));
+        let target = format!("/v1/locks/-?name={}", percent_encode(field("lock")));
         self.server
             .request(method, &target, &[("Lock-Token", field("token"))])
     }
