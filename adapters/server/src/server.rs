@@ -115,7 +115,7 @@ impl Server {
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
         let (disk, keeper, recovered, restored) = open::open_data_dir(settings, owner, seed)?;
         let secrets = token_key::load_for_start(settings)?;
-        let (listening, security) = listening.with_certificate(early, &secrets, settings)?;
+        let (listening, tls) = listening.with_certificate(early, &secrets, settings)?;
 
         let ((sender, inbox), genesis) = (NodeSender::new(), stored_genesis(&disk, settings)?);
         let newest = members_file::load_config_if_newer(&settings.data, &genesis);
@@ -125,7 +125,7 @@ impl Server {
         let (handshake, store) = build_peer_admission(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = publish_config(config, &disk, settings);
         let mesh = Mesh::start(
-            (contacts, security.dialer()),
+            (contacts, tls.dialer()),
             published.clone(),
             handshake,
             store,
@@ -134,14 +134,13 @@ impl Server {
         );
         let finder = mesh.discovery_handle();
         let clients = listening.clients;
-        let tunnels = serve_native_clients(clients, &published, &sender, for_natives, &security);
+        let tunnels = serve_native_clients(clients, &published, &sender, for_natives, &tls);
 
         let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();
         let (registry, metrics) = build_metrics(&sender, &listening.operator_certs);
         disk_usage::register_metrics(&registry, settings.data.clone(), history.clone());
         let mesh = TimedMesh::new(mesh, published.clone(), &registry);
-        let (rotation, keyring) =
-            KeyRotation::new(settings, &secrets, &security, &published, &sender);
+        let (rotation, keyring) = KeyRotation::new(settings, &secrets, &tls, &published, &sender);
         let served = HttpServerConfig {
             config: published.clone(),
             genesis: genesis.encode(),
@@ -151,7 +150,7 @@ impl Server {
             peer: settings.member.peer.clone(),
             other_hosts: settings.other_hosts.clone(),
             keyring,
-            dialer: security.dialer(),
+            dialer: tls.dialer(),
             operator_certs: listening.operator_certs.clone(),
             issuers: settings.issuers.clone(),
             registry,
@@ -162,17 +161,16 @@ impl Server {
             on_superseded: stop_when_superseded(sender.clone()),
         };
         let http = listening.http.serve(served, rotation);
-        check_with_other_servers(settings, config, &secrets, &security).await?;
+        check_with_other_servers(settings, config, &secrets, &tls).await?;
 
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
         let (origin, now) = (initial_state(genesis), clock::now());
         let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
-        let node = configure_node(node, &published, &security);
+        let node = configure_node(node, &published, &tls);
         let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
-        let status = host.status();
-        spawn_member_discovery(settings, config, &security, finder, &sender, status, is_new);
+        spawn_member_discovery(settings, &tls, finder, &sender, host.status(), is_new);
         Ok(Self {
             host,
             sender,
@@ -388,7 +386,6 @@ fn build_metrics(sender: &NodeSender, certs: &OperatorCerts) -> (Registry, Metri
 /// has run before, or has restored a backup, also asks there for another cluster.
 fn spawn_member_discovery(
     settings: &Settings,
-    config: &Config,
     tls: &ServerTls,
     finder: DiscoveryHandle,
     node: &NodeSender,
@@ -403,12 +400,13 @@ fn spawn_member_discovery(
         }
         _ => return,
     };
-    // The founders of a group have joined at its home, which is another cluster.
-    let home = config
-        .shared()
-        .directory()
-        .is_home()
-        .then(|| config.cluster());
+    // Other groups are other clusters, and the founders of a group have joined at its home.
+    let is_home = match &settings.origin {
+        ClusterSource::Restore(restore) => restore.join.is_empty(),
+        _ => members_file::load_config(&settings.data)
+            .is_some_and(|known| known.directory().is_home()),
+    };
+    let home = is_home.then(|| finder.cluster());
     let is_restored = matches!(settings.origin, ClusterSource::Restore(_));
     for name in addresses.iter().filter(|_| !is_new || is_restored) {
         let at = (dialer.clone(), name.clone());
