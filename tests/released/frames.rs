@@ -49,7 +49,19 @@ fn replay(frames: &str) {
             let is_there = now.contains(command) || command.number == WHAT;
             assert!(is_there, "{name}: {command:x?} is gone: {now:x?}");
         }
+        if name.ends_with("booking") {
+            await_end_of_booking(members.http(1));
+        }
     }
+}
+
+/// The recorded bookings wait for only 9 ms, and had ended before the next request.
+fn await_end_of_booking(server: SocketAddr) {
+    wait_until("the booking has ended", || {
+        let mut http = Http::connect(server, PATIENCE).expect("it listens");
+        let lock = http.request("GET", "/v1/locks/a", &[], PATIENCE);
+        lock.expect("it answers").json()["waiting"] == 0
+    });
 }
 
 /// Waits for the end of the delay that the recorded push names.
