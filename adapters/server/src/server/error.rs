@@ -105,8 +105,8 @@ pub enum StartError {
     /// The data directory is empty, and the settings name no cluster.
     #[error(
         "{0} is empty, and no cluster is configured. If the cluster has never run, create it with --bootstrap, or list \
-         its `[members]`. Otherwise mount the disk, or start with the --join and --invite that `tenure member replace` \
-         or `tenure member invite` prints"
+         its `[members]`. Otherwise mount the disk, or join with `[join]` or --join, and the invitation that \
+         `tenure member replace` or `tenure member invite` prints"
     )]
     Empty(PathBuf),
     /// A cluster refuses the server.
