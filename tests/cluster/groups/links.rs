@@ -184,7 +184,9 @@ fn a_lag_is_shown_at_both_ends_until_the_link_is_back() {
             warning.contains("group perth lacks this change"),
             "{warning}"
         );
-        assert!(metric(HOME) >= 4.0);
+        // The lag counts from the change. The command has waited 5 s for an answer, or only 3 s for a
+        // new connection if the open one was in use.
+        assert!(metric(HOME) >= 2.0);
         let lag = "lacked a change of users or zones for";
         wait_until("the list warns", || {
             groups.operate(HOME, "group ls").1.contains(lag)
