@@ -363,10 +363,20 @@ impl Machine {
 
     /// Whether a claim already waits that would go behind the new one.
     fn overtakes_waiters(&self, new_claim: &NewClaim<'_>) -> bool {
+        let turn = new_claim.queue_key;
         new_claim.claimed.iter().any(|claimed| {
             let last = self.queues.last(self.locks.at(claimed.lock));
-            last.is_some_and(|last| new_claim.queue_key < self.queue_key_of_entry(last))
+            last.is_some_and(|last| turn < self.queue_key_of_entry(last))
+                && (self.level < Level::VERSION_0_6 || self.overtakes_active_claim(turn, *claimed))
         })
+    }
+
+    /// Whether a claim with this turn would go before one that is not set aside. Those that are set aside are
+    /// searched when they return. Every new claim goes before them, so a search for their sake would refuse
+    /// all claims for a lock with a long queue.
+    pub(super) fn overtakes_active_claim(&self, turn: QueueKey, claimed: ClaimedLock) -> bool {
+        let last = self.queue_predecessor(QueueKey::FIRST_SET_ASIDE, claimed);
+        last.is_some_and(|last| turn < self.queue_key_of_entry(last))
     }
 
     /// The last claim in the queue that would go before the new one.

@@ -19,7 +19,6 @@ use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::Machine;
 use crate::machine::store::records::{DeferredTask, Lock, Ticket};
-use crate::machine::store::wait_queue_order::QueueKey;
 use crate::protocol::answer::{Event, Refusal};
 use crate::protocol::command::Acquire;
 use crate::protocol::key::{Key, KeyKind, is_limit_counter};
@@ -277,10 +276,9 @@ impl Machine {
         });
         let turn = ticket.queue_key_when_connected();
         has_more
-            || self.claimed_locks(ticket).any(|claimed| {
-                let last = self.queue_predecessor(QueueKey::FIRST_SET_ASIDE, claimed);
-                last.is_some_and(|last| turn < self.queue_key_of_entry(last))
-            })
+            || self
+                .claimed_locks(ticket)
+                .any(|claimed| self.overtakes_active_claim(turn, claimed))
     }
 
     /// Begins a review after the taints of a lock or a prefix have changed.

@@ -527,3 +527,23 @@ fn a_returning_claim_is_refused_if_it_closes_a_cycle_at_every_position() {
     };
     assert!(events.iter().any(is_refused), "{events:?}");
 }
+
+#[test]
+fn an_absent_client_does_not_close_a_long_queue_to_new_claims() {
+    let limits = Limits {
+        deadlock_visits: 10,
+        ..Limits::default()
+    };
+    for level in [Level::VERSION_0_5, Level::VERSION_0_6] {
+        let mut world = World::at_level(level, limits);
+        world.granted(RetryIdentity::None, lease("a"));
+        for id in 1..10 {
+            world.enqueue(key(id));
+        }
+        let absent = world.enqueue(key(10));
+        world.report_client_left(absent, false);
+        let answer = world.execute(key(11), acquire("a", Exclusive, LEASE, WAIT_MS));
+        let is_queued = matches!(answer, Answer::Queued { .. });
+        assert_eq!(is_queued, level == Level::VERSION_0_6, "{answer:?}");
+    }
+}

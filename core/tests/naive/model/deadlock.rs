@@ -30,6 +30,9 @@ impl Zone {
         limits: &Limits,
         reported: Option<&Answer>,
     ) -> Option<Answer> {
+        if self.level >= Level::VERSION_0_6 && !self.delays_active_claim(new_claim) {
+            return None;
+        }
         let gave_up = Answer::Refused(Refusal::SearchLimit);
         if reported == Some(&gave_up) && self.search_size(new_claim) > limits.deadlock_visits {
             return Some(gave_up);
@@ -57,6 +60,22 @@ impl Zone {
             }
         }
         None
+    }
+
+    /// Whether a claim that is not set aside could come to wait for the new one, or for its session.
+    fn delays_active_claim(&self, new_claim: &Ticket) -> bool {
+        let session = new_claim.session.filter(|id| self.has_one_thread(*id));
+        let holds = session.is_some() && self.grants.iter().any(|grant| grant.session == session);
+        let is_overtaken = |other: &Ticket| {
+            !other.is_blocked
+                && !other.callers.are_away
+                && new_claim.queue_key() < other.queue_key()
+                && other
+                    .parts
+                    .iter()
+                    .any(|part| new_claim.parts.of(&part.key).is_some())
+        };
+        holds || self.tickets.iter().any(is_overtaken)
     }
 
     /// How many holders and queue entries each waiting claim could check, together with the claims
