@@ -231,6 +231,7 @@ impl Machine {
             self.refuse_ticket(ticket, Refusal::NotHeld, events);
         }
         self.grants.remove_from_session(at, &mut self.sessions);
+        self.on_owner_leaving_grant(at);
         self.grants.remove_owner(at, &self.locks);
         if let Some(request) = self.grants.at(at).request {
             self.start_request_expiry(request);

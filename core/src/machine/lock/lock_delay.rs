@@ -50,8 +50,11 @@ impl Machine {
         };
         let closure = (self.level >= Level::VERSION_0_4).then_some(kind);
         let grant = self.grants.at(at);
-        if grant.owner().is_some() && self.has_pool_claims(grant.zone) {
-            self.tickets.request_sweep(grant.zone); // its owner may share the devices again
+        if self.level < Level::VERSION_0_6
+            && grant.owner().is_some()
+            && self.has_pool_claims(grant.zone)
+        {
+            self.tickets.request_sweep(grant.zone); // later levels leave this to `on_owner_leaving_grant`
         }
         self.detach_grant_from_holder(at, events);
         self.grants.update(at, |grant| {

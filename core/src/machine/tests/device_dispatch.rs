@@ -276,6 +276,39 @@ fn a_reader_waits_instead_of_getting_a_device_that_its_owner_shares() {
 }
 
 #[test]
+fn a_reader_that_lacks_devices_waits_for_one_that_its_owner_gives_away() {
+    let ways: [fn(Fence, TicketId) -> Operation; 3] = [
+        |fence, _| handover::adopt("d/1", fence),
+        |fence, writer| transfer("d/1", fence, writer),
+        |fence, _| handover::release_at_least("d/1", fence, 500),
+    ];
+    for give_away in ways {
+        let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+        let as_bob = |claim| changed(claim, |claim| claim.owner = Some("bob".into()));
+        let fence = world.granted(NONE, as_bob(lease("d/1"))).fence;
+        let writer = world
+            .queued(NONE, acquire("d/1", Exclusive, LEASE, WAIT_MS_MAX))
+            .0;
+        world.take_for_a_month("d/2");
+        let reader = changed(any_phones(&["d/2"], 1), |claim| {
+            claim.parts = parts(&[("d/2", Shared)])
+        });
+        let reader = world.queued(NONE, as_bob(reader)).0;
+        let is_waiting = |world: &World| {
+            world
+                .inspect("d/1")
+                .waiters
+                .iter()
+                .any(|waiter| waiter.ticket == reader)
+        };
+        world.settle_after(label("d/2", "kind=tablet"));
+        assert!(!is_waiting(&world));
+        world.settle_after(give_away(fence, writer));
+        assert!(is_waiting(&world));
+    }
+}
+
+#[test]
 fn an_owner_beyond_its_users_quota_is_told_of_the_quota() {
     let mut world = World::with_phones(&["d/1", "d/2"], &[]);
     world.configure(Change::Allow(rule("ann", "d/*", 1)));

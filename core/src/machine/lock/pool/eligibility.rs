@@ -1,11 +1,13 @@
 //! Which locks a waiting claim can use. `lock/taint_review.rs` treats all others like tainted ones.
 
 use super::PoolClass;
+use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::base::limits::KEY_BYTES_MAX;
 use crate::config::{Access, SharedConfig};
 use crate::machine::Machine;
-use crate::machine::store::records::{LockMetadata, Ticket};
+use crate::machine::store::records::{Grant, LockMetadata, Ticket};
 use crate::protocol::pool::Pool;
 use alloc::vec::Vec;
 
@@ -75,6 +77,25 @@ impl Machine {
             .pool_class()
             .is_some_and(|it| self.is_device_permitted(it, device, 0))
             && !self.is_lock_excluded(ticket, &device.key)
+    }
+
+    /// A claim skips the devices that its owner holds. If it is set aside for lack of others, it must find them
+    /// again even if they stay taken, as after an adoption, a transfer or in a lock delay.
+    pub(in crate::machine) fn on_owner_leaving_grant(&mut self, at: Ref<Grant>) {
+        let grant = self.grants.at(at);
+        if self.level < Level::VERSION_0_6 || grant.owner().is_none() {
+            return;
+        }
+        let lacks_devices = self.first_pool_claims(grant.zone).any(|first| {
+            let ticket = self.tickets.at(first);
+            ticket.is_blocked_by_taint()
+                && ticket
+                    .pool_class()
+                    .is_some_and(|class| *class.owner == *grant.owner_name())
+        });
+        if lacks_devices {
+            self.tickets.request_sweep(grant.zone);
+        }
     }
 
     /// Has the claims of a zone checked against their candidates, and against all other devices.
