@@ -122,53 +122,6 @@ fn a_rule_allows_what_its_verb_says_and_no_more() {
 }
 
 #[test]
-fn a_star_stands_for_the_rest_of_a_name() {
-    let rules = [
-        rule("cert:web/*", Verb::Lock, Locks::One(b"a".to_vec()), None),
-        rule("*", Verb::Read, Locks::All, None),
-    ];
-    let rights = with_rules(&rules);
-    let zone = Some(ZoneId::new(7));
-    let web = rights.permitted_locks("cert:web/7", Verb::Lock, zone);
-    assert!(web.contains(b"a") && !web.contains(b"ab") && !web.contains_all());
-    assert!(
-        rights
-            .permitted_locks("cert:web", Verb::Lock, zone)
-            .is_empty()
-    );
-    assert!(
-        rights
-            .permitted_locks("any-user", Verb::Read, None)
-            .contains_all()
-    );
-}
-
-#[test]
-fn a_beginning_means_certificates_only_if_it_says_so() {
-    let read = |user: &str| with_rules(&[rule(user, Verb::Read, Locks::All, None)]);
-    let may = |rights: &Rights, user| {
-        rights
-            .permitted_locks(user, Verb::Read, None)
-            .contains_all()
-    };
-    for beginning in ["c*", "cert*"] {
-        let rights = read(beginning);
-        assert!(may(&rights, "certbot") && !may(&rights, "cert:web"));
-    }
-    assert!(may(&read("cert:*"), "cert:web") && may(&read("*"), "cert:web"));
-}
-
-#[test]
-fn a_client_that_proved_nothing_has_no_rule() {
-    let rights = with_rules(&[rule("*", Verb::Read, Locks::All, None)]);
-    assert!(
-        rights
-            .permitted_locks("anonymous", Verb::Read, None)
-            .is_empty()
-    );
-}
-
-#[test]
 fn the_clusters_own_need_no_rules() {
     let rights = Rights::default();
     for verb in Verb::ALL {
@@ -533,6 +486,7 @@ fn users_of_a_service_without_limits_can_have_limits() {
     }
 }
 
+mod admission;
 mod many_users;
 mod single_keys;
 mod trust_rules;
