@@ -106,6 +106,10 @@ impl Clients {
         }
     }
 
+    pub(crate) const fn set_level(&mut self, level: Level) {
+        self.level = level;
+    }
+
     /// Sorts the living grants and sessions to the end, where they are drawn first.
     pub(crate) fn on_observation(&mut self, at: &Observation, leases: Vec<Lease>) {
         self.leases = leases;

@@ -6,7 +6,7 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::protocol::answer::Event;
 use tenure_core::protocol::command::Command;
-use tenure_core::protocol::log_codec;
+use tenure_core::protocol::log_codec::{self, LevelNotice};
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum Kind {
@@ -14,6 +14,8 @@ pub(crate) enum Kind {
     Lead,
     Noop,
     Batch,
+    /// The leader raises the level to that of the entry.
+    Upgrade,
 }
 
 #[derive(Clone, Debug)]
@@ -51,6 +53,14 @@ impl Input {
                 Entry::leader_start(ballot, stamp, &log_codec::encode_leader_start(floor, level))
             }
             Kind::Noop => Entry::new(EntryKind::Noop, stamp, &[]),
+            Kind::Upgrade => {
+                let notice = LevelNotice::Raise { level: level.get() };
+                Entry::new(
+                    EntryKind::Batch,
+                    stamp,
+                    &[log_codec::encode_level_notice(notice)],
+                )
+            }
             Kind::Batch => {
                 let commands: Vec<_> = self.commands.iter().map(log_codec::encode).collect();
                 Entry::new(EntryKind::Batch, stamp, &commands)

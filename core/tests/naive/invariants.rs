@@ -211,6 +211,10 @@ impl Ledger {
         }
     }
 
+    pub(crate) const fn set_level(&mut self, level: Level) {
+        self.level = level;
+    }
+
     /// The leases, as their holders know them.
     pub(crate) fn leases(&self) -> Vec<Lease> {
         let lease = |held: &LiveGrant| {

@@ -19,7 +19,7 @@
 //! | `taint_cases` | the names of what a change of taints does to waiting claims |
 //! | `sharing_cases` | the names of what happens to pools, edits of tags and long leases |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
-//! | `pools` | the same for claims that keep their selector |
+//! | `pools` | the same for claims that keep their selector, while users, permissions and settings change |
 
 mod clients;
 mod event_names;

@@ -236,6 +236,20 @@ impl World {
         })
     }
 
+    /// Claims keep some rules of the level at which they arrived, so only the promises are checked from here on.
+    fn upgrade(&mut self, level: Level) -> Result<(), Violation> {
+        self.model = None;
+        self.level = level;
+        self.apply(&Input {
+            kind: Kind::Upgrade,
+            stamp: self.machine.stamp().as_nanos(),
+            commands: Vec::new(),
+        })?;
+        self.ledger.set_level(level);
+        self.clients.set_level(level);
+        check_same("the level rises", &level, &self.machine.level())
+    }
+
     /// Another server takes over from a snapshot.
     fn restart(&mut self) -> Result<(), Violation> {
         let digest = self.machine.digest();
@@ -411,6 +425,18 @@ proptest! {
     fn the_promises_hold_while_work_is_left(level in strategy::level(), steps in strategy::steps(1..400)) {
         let limits = Limits { expiry_batch: 2, ..tight_limits() };
         run(level, limits, false, &steps.0).map_err(to_test_error)?;
+    }
+
+    #[test]
+    fn the_promises_hold_through_an_upgrade_from_each_level(
+        first in 1..Level::LATEST.get(),
+        before in strategy::steps(1..60),
+        after in strategy::steps(1..100),
+    ) {
+        let first = Level::new(first).expect("it is below the latest");
+        let mut world = run(first, tight_limits(), false, &before.0).map_err(to_test_error)?;
+        let done = world.upgrade(Level::LATEST).and_then(|()| after.0.iter().try_for_each(|step| world.step(step)));
+        done.map_err(|broken| to_test_error(with_recent_entries(broken, &world.entries)))?;
     }
 
     #[test]

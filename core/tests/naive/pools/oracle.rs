@@ -1,6 +1,8 @@
 //! The promise of pools, by comparing all claims with all devices. It knows of no candidates.
 
+use super::access::Settings;
 use tenure_core::base::ids::{Fence, TicketId};
+use tenure_core::config::Access;
 
 pub(super) const DEVICE_COUNT: usize = 6;
 /// They overlap. `Device::matches` has their meanings.
@@ -10,6 +12,7 @@ pub(super) const LABELS: [&str; 4] = ["", "os=old", "os=new", "os=beta"];
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Lease {
     pub(super) fence: Fence,
+    pub(super) user: &'static str,
     pub(super) since: u64,
     pub(super) is_long: bool,
 }
@@ -40,9 +43,17 @@ pub(super) enum Wanted {
 #[derive(Clone, Debug)]
 pub(super) struct Claim {
     pub(super) ticket: TicketId,
+    pub(super) user: &'static str,
     pub(super) wanted: Wanted,
     pub(super) since: u64,
+    /// The lowest is served first.
+    pub(super) turn: u64,
     pub(super) is_long: bool,
+    pub(super) is_booking: bool,
+    /// Whether the machine's unfinished work may end it.
+    pub(super) may_end: bool,
+    /// Whether that work must end it.
+    pub(super) must_end: bool,
     pub(super) is_away: bool,
     pub(super) offer: Vec<usize>,
 }
@@ -54,6 +65,16 @@ impl Claim {
             Wanted::Named(names) => names.len(),
         }
     }
+
+    /// A claim for a pool may end if one of its candidates is forbidden, and any device can be one.
+    pub(super) fn is_surely_permitted(&self, settings: &Settings) -> bool {
+        match &self.wanted {
+            Wanted::Pool { .. } => settings.permits_all(self.user),
+            Wanted::Named(names) => names
+                .iter()
+                .all(|device| settings.permits(self.user, *device)),
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -61,16 +82,41 @@ pub(super) struct Lab {
     pub(super) devices: [Device; DEVICE_COUNT],
     /// In order of arrival.
     pub(super) claims: Vec<Claim>,
+    pub(super) settings: Settings,
 }
 
 impl Lab {
     pub(super) fn can_use(&self, claim: &Claim, device: usize) -> bool {
         match &claim.wanted {
             Wanted::Pool { selector, .. } => {
-                self.devices[device].matches(*selector) && !self.devices[device].is_tainted
+                self.devices[device].matches(*selector)
+                    && !self.devices[device].is_tainted
+                    && self.settings.permits(claim.user, device)
             }
-            Wanted::Named(names) => names.contains(&device),
+            Wanted::Named(names) => {
+                names.contains(&device) && claim.is_surely_permitted(&self.settings)
+            }
         }
+    }
+
+    /// The locks that a user holds and waits for.
+    pub(super) fn lock_count(&self, user: &str) -> usize {
+        let leases = self.devices.iter().filter_map(|device| device.lease);
+        let claims = self.claims.iter().filter(|claim| claim.user == user);
+        leases.filter(|lease| lease.user == user).count() + claims.map(Claim::count).sum::<usize>()
+    }
+
+    /// Whether the user's quota for each device allows so many further locks.
+    pub(super) fn has_room(&self, user: &str, added: usize) -> bool {
+        (0..DEVICE_COUNT)
+            .all(|device| self.lock_count(user) + added <= self.settings.max_locks(user, device))
+    }
+
+    /// Whether the claim keeps its position for certain. Beyond a quota, a pool offers only the present candidates.
+    pub(super) fn is_entitled(&self, claim: &Claim) -> bool {
+        !claim.may_end
+            && self.settings.access != Access::Frozen
+            && (matches!(claim.wanted, Wanted::Named(_)) || self.has_room(claim.user, 0))
     }
 
     pub(super) fn is_set_aside(&self, claim: &Claim) -> bool {
@@ -84,14 +130,22 @@ impl Lab {
     }
 
     /// The claims before this one that need a device.
-    pub(super) fn needed_before(&self, claim: &Claim, device: usize) -> Vec<TicketId> {
+    pub(super) fn needed_before(&self, claim: &Claim, device: usize) -> Vec<&Claim> {
         let earlier = self
             .claims
             .iter()
-            .filter(|it| it.since < claim.since && !it.is_away && it.offer.is_empty());
+            .filter(|it| it.turn < claim.turn && !it.is_away && it.offer.is_empty());
         earlier
             .filter(|it| self.can_use(it, device) && !self.is_set_aside(it))
-            .map(|it| it.ticket)
+            .collect()
+    }
+
+    /// Those of them that it must not overtake.
+    pub(super) fn entitled_before(&self, claim: &Claim, device: usize) -> Vec<TicketId> {
+        let earlier = self.needed_before(claim, device).into_iter();
+        earlier
+            .filter(|other| self.is_entitled(other))
+            .map(|other| other.ticket)
             .collect()
     }
 
@@ -102,7 +156,10 @@ impl Lab {
                 && self.can_use(claim, device)
                 && self.needed_before(claim, device).is_empty()
         });
-        !claim.is_away && claim.offer.is_empty() && free.count() >= claim.count()
+        self.is_entitled(claim)
+            && !claim.is_away
+            && claim.offer.is_empty()
+            && free.count() >= claim.count()
     }
 
     pub(super) fn end_lease(&mut self, fence: Fence) {
