@@ -4,14 +4,15 @@
 //! middle of a frame, servers that are killed between a write and its sync, clients that change the
 //! server. See `docs/internals/testing.md`.
 //!
-//! `cargo madsim` runs a few seeds, and with `TENURE_SEEDS=500` that many. `TENURE_SEED=7 cargo
-//! madsim` runs one.
+//! `cargo madsim` runs a few seeds. `TENURE_SEED` sets the first one, and `TENURE_SEEDS` their number.
 #![cfg(madsim)]
 
 #[path = "madsim/clients.rs"]
 mod clients;
 #[path = "madsim/cluster.rs"]
 mod cluster;
+#[path = "madsim/crowd.rs"]
+mod crowd;
 #[path = "madsim/disk.rs"]
 mod disk;
 #[path = "madsim/faults.rs"]
@@ -20,7 +21,17 @@ mod faults;
 mod http;
 #[path = "madsim/invariants.rs"]
 mod invariants;
+#[path = "madsim/marks.rs"]
+mod marks;
+#[path = "madsim/operator.rs"]
+mod operator;
+#[path = "madsim/proxy.rs"]
+mod proxy;
 #[path = "madsim/recorder.rs"]
 mod recorder;
+#[path = "madsim/seeds.rs"]
+mod seeds;
+#[path = "madsim/snapshots.rs"]
+mod snapshots;
 #[path = "madsim/trust.rs"]
 mod trust;

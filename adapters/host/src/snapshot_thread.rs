@@ -10,7 +10,6 @@ use std::io;
 use std::mem::{Discriminant, discriminant};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use tenure_core::base::ids::{Slot, SnapshotId};
@@ -18,6 +17,7 @@ use tenure_core::base::limits::{MEMBERS_MAX, SNAPSHOT_CHUNKS_OPEN};
 use tenure_core::node::output::{RetiredMachine, SnapshotRestorePlan};
 use tenure_history::History;
 use tenure_rt::sync::mpsc::{self, error::TryRecvError};
+use tenure_rt::{clock, spawn};
 
 /// How many chunks for peers can wait. A peer that asks for one more gets none, and asks again.
 const LOADS_MAX: usize = 8 * MEMBERS_MAX;
@@ -53,7 +53,7 @@ pub(crate) enum JobResult<T> {
 
 /// The handle of the thread.
 pub(crate) struct SnapshotThread<T> {
-    jobs: Option<SyncSender<SnapshotJob<T>>>,
+    jobs: Option<mpsc::Sender<SnapshotJob<T>>>,
     results: mpsc::Receiver<JobResult<T>>,
     /// The kinds of the jobs under way. The thread ends them in this order.
     in_flight: VecDeque<Discriminant<SnapshotJob<T>>>,
@@ -98,11 +98,22 @@ impl<T: Send + 'static> SnapshotThread<T> {
         let Some(mut keeper) = keeper else {
             return Ok(());
         };
-        let (hand, jobs) = sync_channel(JOBS_MAX);
-        let (sender, events) = mpsc::channel(JOBS_MAX);
+        let (job_sender, mut jobs) = mpsc::channel(JOBS_MAX);
+        let (sender, results) = mpsc::channel(JOBS_MAX);
+        self.jobs = Some(job_sender);
+        self.results = results;
+        if let Some(delay) = keeper.simulated_delay() {
+            drop(spawn(async move {
+                while let Some(job) = jobs.recv().await {
+                    clock::sleep(delay).await;
+                    drop(sender.send(run_job(&mut *keeper, job)).await);
+                }
+            }));
+            return Ok(());
+        }
         let stop = Arc::clone(&self.stopping);
         let work = move || {
-            for job in jobs {
+            while let Some(job) = jobs.blocking_recv() {
                 if let (SnapshotJob::Finish(..), Some(history)) = (&job, &history) {
                     history.commit_within(HISTORY_COMMIT_TIMEOUT);
                 }
@@ -116,8 +127,6 @@ impl<T: Send + 'static> SnapshotThread<T> {
         };
         let thread = thread::Builder::new().name("snapshots".to_owned());
         self.thread = Some(thread.spawn(work)?);
-        self.jobs = Some(hand);
-        self.results = events;
         Ok(())
     }
 

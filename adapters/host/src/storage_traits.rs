@@ -174,6 +174,11 @@ pub trait SnapshotStore<Truncation>: Send {
     ///
     /// The disk failed.
     fn remove_truncated(&mut self) -> io::Result<()>;
+
+    /// Like [`SealedGroup::simulated_delay`], for each job. A simulated store needs no thread.
+    fn simulated_delay(&self) -> Option<Duration> {
+        None
+    }
 }
 
 /// The result of writing a snapshot.

@@ -71,13 +71,14 @@ pub async fn run_blocking<T: Send + 'static>(
     done.map_err(std::io::Error::other)
 }
 
-/// Runs `work` at once, since the simulator has only one thread.
+/// The simulator has only one thread. The work takes as long as at a busy server, so that others queue behind it.
 ///
 /// # Errors
 ///
 /// None.
 #[cfg(madsim)]
 pub async fn run_blocking<T>(work: impl FnOnce() -> T) -> std::io::Result<T> {
+    clock::sleep(std::time::Duration::from_millis(10)).await;
     Ok(work())
 }
 

@@ -1,6 +1,8 @@
 //! A simulated disk that loses unsynced data in a power cut. It implements the host's `Log` with
 //! the core's writer and recovery, over images in memory.
 
+use crate::marks::Mark;
+use crate::snapshots::{self, SimSnapshotStore, StoredSnapshot, Truncation};
 use madsim::Config;
 use madsim::plugin::{self, Simulator};
 use madsim::rand::{GlobalRng, Rng as _};
@@ -11,10 +13,11 @@ use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tenure_core::base::ids::{
-    Ballot, Boot, ClusterId, Incarnation, NodeId, RecordNo, SegmentNo, Slot,
+    Ballot, Boot, ClusterId, Incarnation, NodeId, RecordNo, Seed, SegmentNo, Slot, SnapshotId,
 };
 use tenure_core::config::Membership;
 use tenure_core::entry::Entry;
+use tenure_core::node::storage::snapshots::RestoredSnapshot;
 use tenure_core::replica::durable_state::{Record, RecoveredState};
 use tenure_core::wal::recovery::{Recovery, SnapshotFloor, TailVerdict};
 use tenure_core::wal::superblock::{
@@ -22,7 +25,7 @@ use tenure_core::wal::superblock::{
 };
 use tenure_core::wal::writer::{AppendError, LogWriter};
 use tenure_core::wal::{ATOM_BYTES, LogIdentity, SegmentSizes};
-use tenure_host::{Appended, DiskJob, Log, SealedGroup};
+use tenure_host::{Appended, DiskJob, Log, SealedGroup, SnapshotStore};
 
 /// Small segments, so that a run fills several.
 const SIZES: SegmentSizes = SegmentSizes::new(64 << 10, 128 << 10);
@@ -31,28 +34,6 @@ const SIZES: SegmentSizes = SegmentSizes::new(64 << 10, 128 << 10);
 /// synced.
 const SYNC_US: std::ops::Range<u64> = 200..6_000;
 const SLOW_SYNC_US: std::ops::Range<u64> = 20_000..60_000;
-
-/// Counts what happened to all disks of a run.
-#[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
-pub(crate) struct DiskStats {
-    /// The number of power cuts.
-    pub(crate) cuts: u64,
-    /// The number of sectors of 512 bytes that were written, not synced, and lost.
-    pub(crate) atoms_lost: u64,
-    /// The number of logs that were found with a torn or unsealed end.
-    pub(crate) torn: u64,
-    /// The number of synced groups.
-    pub(crate) syncs: u64,
-}
-
-impl DiskStats {
-    pub(crate) const fn add(&mut self, other: &Self) {
-        self.cuts += other.cuts;
-        self.atoms_lost += other.atoms_lost;
-        self.torn += other.torn;
-        self.syncs += other.syncs;
-    }
-}
 
 /// The kind of the disks in a run.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
@@ -117,24 +98,33 @@ impl File {
 }
 
 #[derive(Default)]
-struct Image {
+pub(crate) struct Image {
     superblock: File,
     segments: BTreeMap<SegmentNo, File>,
+    /// Ordered by slot.
+    pub(crate) snapshots: Vec<StoredSnapshot>,
     /// The machine that uses the disk at present.
     machine: Option<Machine>,
 }
 
-type Shared = Arc<Mutex<Image>>;
+impl Image {
+    /// Returns whether there were any.
+    pub(crate) fn remove_segments_before(&mut self, first: SegmentNo) -> bool {
+        let kept = self.segments.split_off(&first);
+        !std::mem::replace(&mut self.segments, kept).is_empty()
+    }
+}
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(crate) type SharedImage = Arc<Mutex<Image>>;
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().expect("a test that panicked is over")
 }
 
 /// The disks of all servers. Killing a server also cuts its power.
 pub(crate) struct Disks {
     rng: GlobalRng,
-    images: Mutex<BTreeMap<NodeId, Shared>>,
-    tally: Arc<Mutex<DiskStats>>,
+    images: Mutex<BTreeMap<NodeId, SharedImage>>,
     kind: Arc<Mutex<DiskKind>>,
     slow: bool,
 }
@@ -144,7 +134,6 @@ impl Simulator for Disks {
         Self {
             rng: rng.clone(),
             images: Mutex::default(),
-            tally: Arc::default(),
             kind: Arc::default(),
             slow: rng.clone().gen_bool(0.5),
         }
@@ -153,7 +142,7 @@ impl Simulator for Disks {
     fn reset_node(&self, machine: Machine) {
         let mut rng = self.rng.clone();
         let images = lock(&self.images);
-        let mine = |image: &&Shared| lock(image).machine == Some(machine);
+        let mine = |image: &&SharedImage| lock(image).machine == Some(machine);
         let Some(image) = images.values().find(mine) else {
             return;
         };
@@ -165,15 +154,8 @@ impl Simulator for Disks {
         let lost: u64 = segments
             .map(|file| file.cut_power(|| rng.gen_bool(odds)))
             .sum();
-        let mut tally = lock(&self.tally);
-        tally.cuts += 1;
-        tally.atoms_lost += lost;
+        Mark::UnsyncedDataLost.hit_if(lost > 0);
     }
-}
-
-/// The counts of all disks so far.
-pub(crate) fn disk_stats() -> DiskStats {
-    *lock(&plugin::simulator::<Disks>().tally)
 }
 
 /// Sets the kind of all disks from now on.
@@ -183,11 +165,10 @@ pub(crate) fn set_disk_kind(disk: DiskKind) {
 
 /// The log and superblock of one server.
 pub(crate) struct SimLog {
-    image: Shared,
+    image: SharedImage,
     writer: LogWriter,
     superblock: Option<DurableSuperblock>,
     rng: GlobalRng,
-    tally: Arc<Mutex<DiskStats>>,
     kind: DiskKind,
     slow: bool,
 }
@@ -205,19 +186,20 @@ impl SimLog {
         };
         let durable = open_superblock(&mut lock(&image), identity);
         let (recovered, writer, verdict) = recover(&mut lock(&image), &durable);
-        if verdict != TailVerdict::Clean {
-            lock(&disks.tally).torn += 1;
-        }
+        Mark::TornLogFound.hit_if(verdict != TailVerdict::Clean);
         let log = Self {
             image,
             writer,
             superblock: Some(durable),
             rng: disks.rng.clone(),
-            tally: Arc::clone(&disks.tally),
             kind: *lock(&disks.kind),
             slow: disks.slow,
         };
         (log, recovered)
+    }
+
+    pub(crate) fn restore_snapshot(&self, seed: Seed) -> Option<RestoredSnapshot> {
+        snapshots::restore_newest(&lock(&self.image).snapshots, seed)
     }
 
     fn sync_duration(&mut self) -> Duration {
@@ -239,7 +221,7 @@ fn at(offset: u64) -> usize {
 
 /// Each copy is synced before the next one is written. That takes no time here, so no power cut
 /// comes in between.
-fn write_superblock(image: &mut Image, pending: PendingSuperblock) -> DurableSuperblock {
+pub(crate) fn write_superblock(image: &mut Image, pending: PendingSuperblock) -> DurableSuperblock {
     for write in pending.writes() {
         image.superblock.store(at(write.offset), &write.bytes);
         image.superblock.sync();
@@ -269,9 +251,13 @@ fn recover(
     image: &mut Image,
     durable: &DurableSuperblock,
 ) -> (RecoveredState, LogWriter, TailVerdict) {
-    // These servers make no snapshots.
-    let floor = SnapshotFloor::from_snapshots(durable.superblock(), Slot::new(0), Slot::new(0));
-    let floor = floor.expect("nothing was removed from the log");
+    image.remove_segments_before(durable.superblock().first_segment);
+    let newest = image
+        .snapshots
+        .last()
+        .map_or(Slot::new(0), StoredSnapshot::slot);
+    let floor = SnapshotFloor::from_snapshots(durable.superblock(), newest, newest);
+    let floor = floor.expect("a snapshot covers what was removed from the log");
     let mut recovery = Recovery::new(durable.superblock(), SIZES, floor);
     for (number, file) in &image.segments {
         let read = recovery.read_segment(*number, &file.cache);
@@ -292,7 +278,7 @@ fn recover(
 
 impl Log for SimLog {
     type Group = UnsyncedGroup;
-    type Truncation = ();
+    type Truncation = Truncation;
 
     fn append(&mut self, number: RecordNo, record: &Record) -> io::Result<Appended> {
         match self.writer.append(number, record) {
@@ -300,6 +286,37 @@ impl Log for SimLog {
             Err(AppendError::Full) => Ok(Appended::GroupFull),
             Err(error @ AppendError::TooLarge { .. }) => Err(io::Error::other(error)),
         }
+    }
+
+    fn take_snapshot_store(&mut self) -> Option<Box<dyn SnapshotStore<Truncation>>> {
+        Some(Box::new(SimSnapshotStore::new(
+            Arc::clone(&self.image),
+            self.sync_duration(),
+        )))
+    }
+
+    fn begin_truncate(
+        &mut self,
+        upto: Slot,
+        snapshot: SnapshotId,
+    ) -> io::Result<Option<Truncation>> {
+        let first_segment = self.writer.first_needed_segment(upto);
+        let superblock = self.superblock.take_if(|durable| {
+            let stored = durable.superblock();
+            first_segment >= stored.first_segment && snapshot.slot >= stored.snapshot
+        });
+        Ok(superblock.is_some().then(|| {
+            self.writer.unindex_segments_before(first_segment);
+            Truncation {
+                superblock,
+                first_segment,
+                snapshot: snapshot.slot,
+            }
+        }))
+    }
+
+    fn end_truncate(&mut self, truncation: Truncation) {
+        self.superblock = truncation.superblock;
     }
 
     fn seal_group(&mut self) -> io::Result<UnsyncedGroup> {
@@ -321,7 +338,6 @@ impl Log for SimLog {
             image: Arc::clone(&self.image),
             segment,
             takes: self.sync_duration(),
-            tally: Arc::clone(&self.tally),
             kind: self.kind,
         })
     }
@@ -348,11 +364,10 @@ impl Log for SimLog {
 
 /// A group that was written, but not synced.
 pub(crate) struct UnsyncedGroup {
-    image: Shared,
+    image: SharedImage,
     /// The segment of the group; none if nothing was written.
     segment: Option<SegmentNo>,
     takes: Duration,
-    tally: Arc<Mutex<DiskStats>>,
     kind: DiskKind,
 }
 
@@ -364,7 +379,6 @@ impl SealedGroup for UnsyncedGroup {
             let mut image = lock(&self.image);
             let file = image.segments.get_mut(&segment);
             file.expect("it was stored there").sync();
-            lock(&self.tally).syncs += 1;
         }
         Ok(())
     }

@@ -2,7 +2,8 @@
 //! lock themselves, from the time at which they first sent the request.
 
 use crate::clients::{STUCK, Shared, key, random_ms};
-use crate::cluster::http_addresses;
+use crate::cluster::{SPARE, http_address};
+use crate::marks::Mark;
 use http_body_util::{BodyExt, Empty};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -12,7 +13,7 @@ use madsim::rand::{Rng as _, thread_rng};
 use serde_json::Value;
 use std::time::Duration;
 use tenure_core::base::ids::Fence;
-use tenure_rt::net::Stream;
+use tenure_rt::net::Dialer;
 use tenure_rt::{clock, spawn};
 
 const TTL: Duration = Duration::from_secs(3);
@@ -24,9 +25,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 type Answer = (u16, Value);
 
 /// A connection to one of the servers, which is made again when it breaks.
-#[derive(Default)]
 struct HttpClient {
-    server: usize,
+    api_key: String,
+    server: u64,
     connection: Option<SendRequest<Empty<Bytes>>>,
 }
 
@@ -35,18 +36,22 @@ impl HttpClient {
     async fn send(&mut self, request: Request<Empty<Bytes>>) -> Option<Answer> {
         let answer = clock::timeout(WAIT + ANSWER_TIMEOUT, self.try_send(request)).await;
         let answer = answer.flatten();
-        if answer.is_none() {
+        if answer.as_ref().is_none_or(|(status, _)| *status == 503) {
             self.connection = None;
-            self.server = (self.server + 1) % http_addresses().len();
+            self.server = self.server % SPARE + 1;
             clock::sleep(random_ms(20, 200)).await;
         }
         answer
     }
 
-    async fn try_send(&mut self, request: Request<Empty<Bytes>>) -> Option<Answer> {
+    async fn try_send(&mut self, mut request: Request<Empty<Bytes>>) -> Option<Answer> {
+        let credential = format!("Bearer {}", self.api_key)
+            .parse()
+            .expect("it is ASCII");
+        request.headers_mut().insert("authorization", credential);
         if self.connection.as_ref().is_none_or(SendRequest::is_closed) {
-            let address = http_addresses()[self.server];
-            let stream = Stream::connect(address).await.ok()?;
+            let dialer = Dialer::for_api_key(&self.api_key).expect("it is a key");
+            let stream = dialer.connect(http_address(self.server)).await.ok()?;
             let (connection, driver) = handshake(TokioIo::new(stream)).await.ok()?;
             // The task ends with the connection, whatever the reason.
             drop(spawn(async { drop(driver.await) }));
@@ -68,8 +73,12 @@ fn request(method: Method, target: &str, header: (&str, &str)) -> Request<Empty<
 }
 
 /// Takes, renews and releases locks until the run ends.
-pub(crate) async fn contend(id: u64, shared: Shared) {
-    let mut browser = HttpClient::default();
+pub(crate) async fn contend(id: u64, shared: Shared, api_key: String) {
+    let mut browser = HttpClient {
+        api_key,
+        server: id % SPARE + 1,
+        connection: None,
+    };
     while !shared.is_stopping() {
         let name = key(thread_rng().gen_range(0..crate::clients::KEYS));
         let turn = run_lock_cycle(id, &shared, &mut browser, &name);
@@ -102,7 +111,6 @@ async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name
     let sent = clock::now();
     let acquire = || request(Method::POST, &target, ("idempotency-key", &once));
     let Some((200, grant)) = send_with_retries(browser, acquire).await else {
-        shared.recorder().refused += 1;
         return;
     };
     let token = grant["token"].as_str().expect("a grant has a token");
@@ -111,7 +119,8 @@ async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name
     shared
         .recorder()
         .on_granted(clock::now(), name, id, false, fence, until);
-    shared.recorder().http_grants += 1;
+    shared.on_served(id);
+    Mark::GrantOverHttp.hit();
     let target = format!("/v1/locks/{name}");
     clock::sleep(random_ms(1, 600)).await;
     if thread_rng().gen_bool(0.3) {
@@ -127,7 +136,5 @@ async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name
     }
     shared.recorder().on_ended(clock::now(), name, id);
     let release = || request(Method::DELETE, &target, ("lock-token", token));
-    if send_with_retries(browser, release).await.is_none() {
-        shared.recorder().unknown += 1;
-    }
+    send_with_retries(browser, release).await;
 }

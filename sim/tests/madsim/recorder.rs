@@ -21,11 +21,6 @@ pub(crate) struct Recorder {
     /// Static locks that were acknowledged, and not released.
     pub(crate) static_grants: BTreeMap<String, Fence>,
     pub(crate) grants: u64,
-    /// The part of the grants that came over HTTP.
-    pub(crate) http_grants: u64,
-    pub(crate) lost: u64,
-    pub(crate) refused: u64,
-    pub(crate) unknown: u64,
     /// A hash of everything that was recorded, in order.
     pub(crate) trace: u64,
 }

@@ -2,8 +2,10 @@
 //! their servers pause. No two may work at once.
 
 use crate::clients::{Shared, random_ms};
-use crate::cluster::{Cluster, SERVERS, http_addresses};
-use crate::invariants::{client_machine, run_with_seed, seeds};
+use crate::cluster::{Cluster, FOUNDERS, dialer, http_address};
+use crate::invariants::client_machine;
+use crate::marks::{self, Mark};
+use crate::seeds::{has_default_seeds, run_seed, seeds};
 use bytes::BytesMut;
 use madsim::net::NetSim;
 use madsim::rand::{Rng as _, thread_rng};
@@ -44,7 +46,7 @@ impl Lines {
 
 struct Holder {
     id: u64,
-    server: usize,
+    server: u64,
     has_deadlines: bool,
     shared: Shared,
 }
@@ -69,8 +71,7 @@ impl Holder {
         };
         let request = format!("POST /v1/locks/{LOCK}?ttl=connection{fields} HTTP/1.0\r\n\r\n");
         let sent_at = clock::now();
-        let connected =
-            clock::timeout(SILENCE, Stream::connect(http_addresses()[self.server])).await;
+        let connected = clock::timeout(SILENCE, dialer().connect(http_address(self.server))).await;
         let mut stream = connected?.ok()?;
         stream.write_all(&mut request.as_str().into()).await.ok()?;
         let received = BytesMut::new();
@@ -93,7 +94,7 @@ impl Holder {
         let end = clock::now().plus(random_ms(5_000, 40_000));
         while clock::now() < end {
             let Some(until) = self.next_deadline(&mut lines, sent_at).await else {
-                self.shared.recorder().lost += 1;
+                Mark::LockLost.hit();
                 break;
             };
             self.shared
@@ -132,11 +133,10 @@ async fn scenario() -> [u64; 2] {
     let (_stop, stops) = watch::channel(false);
     let shared = Shared::new(stops);
     let clients = client_machine(1);
-    let servers = usize::try_from(SERVERS).expect("there are three");
-    for (id, server) in (0..).zip((0..servers).cycle().take(3 * servers)) {
+    for id in 0..3 * FOUNDERS {
         let holder = Holder {
             id,
-            server,
+            server: id % FOUNDERS + 1,
             has_deadlines: id == 0,
             shared: shared.clone(),
         };
@@ -146,22 +146,23 @@ async fn scenario() -> [u64; 2] {
     while clock::now() < end {
         clock::sleep(random_ms(500, 4_000)).await;
         delay_lines_and_pause(
-            cluster.machine(thread_rng().gen_range(0..servers)),
+            cluster.machine(thread_rng().gen_range(1..=FOUNDERS)),
             &clients,
         )
         .await;
     }
-    let recorder = shared.recorder();
-    [recorder.grants, recorder.lost]
+    let lost = marks::of_this_run().remove(&Mark::LockLost);
+    [shared.recorder().grants, lost.unwrap_or(0)]
 }
 
 #[test]
 fn holders_by_connection_stop_before_the_next_one_begins() {
+    const TEST: &str = "trust::holders_by_connection_stop_before_the_next_one_begins";
     let mut lost = 0;
     for seed in seeds() {
-        let [grants, lost_here] = run_with_seed(seed, scenario);
+        let [grants, lost_here] = run_seed(TEST, seed, scenario);
         assert!(grants > 3, "seed {seed} did something");
         lost += lost_here;
     }
-    assert!(lost > 0 || seeds().len() == 1, "no holder lost its lock");
+    assert!(lost > 0 || !has_default_seeds(), "no holder lost its lock");
 }

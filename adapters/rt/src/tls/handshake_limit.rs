@@ -32,7 +32,7 @@ pub(super) enum HandshakeClass {
 
 /// The right to compute one step.
 pub(super) struct Turn {
-    _permit: Option<LifoPermit>,
+    _permit: LifoPermit,
 }
 
 impl HandshakeClass {
@@ -53,17 +53,40 @@ impl HandshakeClass {
     }
 
     pub(super) async fn turn(self) -> Turn {
-        static QUEUES: [LifoSemaphore; 5] = [const { LifoSemaphore::new(COMPUTED_AT_ONCE) }; 5];
-        // The simulator computes each step at once, and its machines would share the queues.
-        if cfg!(madsim) {
-            return Turn { _permit: None };
-        }
-        if self == Self::Measurements && QUEUES[Self::NewClients as usize].has_waiters() {
+        let queues = queues_of_process();
+        if self == Self::Measurements && queues[Self::NewClients as usize].has_waiters() {
             return pending().await;
         }
-        let _permit = Some(QUEUES[self as usize].acquire().await);
+        let _permit = queues[self as usize].acquire().await;
         Turn { _permit }
     }
+}
+
+/// One for each class.
+type Queues = [LifoSemaphore; 5];
+
+const fn new_queues() -> Queues {
+    [const { LifoSemaphore::new(COMPUTED_AT_ONCE) }; _]
+}
+
+#[cfg(not(madsim))]
+fn queues_of_process() -> &'static Queues {
+    static QUEUES: Queues = new_queues();
+    &QUEUES
+}
+
+/// Each simulation has a thread of its own, which all its machines share.
+#[cfg(madsim)]
+fn queues_of_process() -> &'static Queues {
+    use std::cell::RefCell;
+    use std::collections::BTreeMap;
+    thread_local! {
+        static BY_MACHINE: RefCell<BTreeMap<madsim::task::NodeId, &'static Queues>> = RefCell::default();
+    }
+    BY_MACHINE.with_borrow_mut(|by_machine| {
+        let queues = by_machine.entry(madsim::plugin::node());
+        *queues.or_insert_with(|| Box::leak(Box::new(new_queues())))
+    })
 }
 
 /// A semaphore whose permits go to the newest waiter.
