@@ -39,6 +39,7 @@ use leaderless_timeout::OpenRequests;
 use lease_validity::LeaseValidityChecker;
 use log_replay::LogReplay;
 use promises::PromiseChecker;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::SnapshotId;
 use tenure_core::machine::Machine;
 
@@ -127,12 +128,16 @@ impl Checkers {
     pub fn new(servers: usize, knobs: &HostKnobs) -> Self {
         let limits = knobs.node_limits().machine;
         let genesis = genesis_config(servers, knobs);
+        let first_level = knobs
+            .upgrade
+            .as_ref()
+            .map_or(Level::LATEST, |upgrade| upgrade.max_level(0, 0));
         Self {
             errors: Violations::default(),
             votes: VoteChecker::new(genesis.membership()),
             promises: (0..servers).map(|_| PromiseChecker::default()).collect(),
             usage: (0..servers).map(|_| DiskUsageChecker::default()).collect(),
-            replay: LogReplay::new(genesis, limits),
+            replay: LogReplay::new(genesis, limits, first_level),
             placement: PlacementChecker::default(),
             validity: LeaseValidityChecker::default(),
             calls: CallHistory::default(),

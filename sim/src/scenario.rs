@@ -1,5 +1,6 @@
 //! The plan of a run, which a seed draws: the servers, the faults and their strength, and the load.
 
+mod administration;
 mod backlog;
 mod contention;
 mod disk_rollbacks;
@@ -20,6 +21,7 @@ pub(crate) mod sign_in;
 mod snapshots;
 mod swarm;
 mod tiny_capacities;
+mod upgrades;
 
 use crate::Nanos;
 use crate::hardware::net::NetKnobs;
@@ -32,6 +34,7 @@ pub use fault_schedules::{DecisionSchedule, PlannedFault};
 pub use history::HistoryKnobs;
 pub use snapshots::SnapshotKnobs;
 pub use tiny_capacities::TinyLimits;
+pub use upgrades::UpgradeKnobs;
 
 /// A millisecond.
 pub const MS: Nanos = 1_000_000;
@@ -133,6 +136,10 @@ pub enum Scenario {
     GroupDevices,
     /// As `Devices`, with users whose signed keys expire, and whose trust rules are replaced.
     SignIn,
+    /// As `Devices`, with users whom an admin removes and adds, and with changes of every setting.
+    Administration,
+    /// An earlier version has founded the cluster, and its servers are upgraded under the faults of another scenario.
+    Upgrades,
 }
 
 impl Scenario {
@@ -180,6 +187,8 @@ impl Scenario {
         ("devices", Self::Devices),
         ("group-devices", Self::GroupDevices),
         ("sign-in", Self::SignIn),
+        ("administration", Self::Administration),
+        ("upgrades", Self::Upgrades),
     ];
 
     /// The scenario with this name.
@@ -248,6 +257,9 @@ pub struct HostKnobs {
     /// The faults of the history on disk. Without them, servers have no history and no wall clock.
     #[serde(default)]
     pub history: Option<HistoryKnobs>,
+    /// The upgrades of the servers. Without them, the cluster is founded at the latest level.
+    #[serde(default)]
+    pub upgrade: Option<UpgradeKnobs>,
 }
 
 impl HostKnobs {
@@ -273,6 +285,7 @@ impl HostKnobs {
             snapshots: SnapshotKnobs::draw(rand),
             limits: TinyLimits::default(),
             history: None,
+            upgrade: None,
         }
     }
 }
@@ -437,6 +450,12 @@ pub struct Plan {
     /// Whether they sign in, instead of using stored keys.
     #[serde(default)]
     pub signs_in: bool,
+    /// Whether they are services, which act on behalf of a user of their own.
+    #[serde(default)]
+    pub delegates: bool,
+    /// Whether an admin removes users and keys, and changes settings.
+    #[serde(default)]
+    pub changes_settings: bool,
     /// Whether there are several groups. Such a run takes from the plan only whether clients share environments or devices.
     #[serde(default)]
     pub groups: bool,
@@ -463,6 +482,8 @@ impl Plan {
             Scenario::Devices => return Self::with_devices(seed),
             Scenario::GroupDevices => return Self::with_devices(seed).with_groups(),
             Scenario::SignIn => return Self::with_sign_in(seed),
+            Scenario::Administration => return Self::with_administration(seed),
+            Scenario::Upgrades => return Self::with_upgrades(seed),
             Scenario::Work => return Self::with_limits_and_queues(seed),
             Scenario::Environments => return Self::with_environments(seed),
             Scenario::History => return Self::with_history(seed),
@@ -605,6 +626,8 @@ impl Plan {
             graphs: false,
             users: 0,
             signs_in: false,
+            delegates: false,
+            changes_settings: false,
             groups: false,
             election_timeout_max: ElectionTimeout::default(),
         }

@@ -404,6 +404,11 @@ impl Server {
         if self.knobs.history.is_some() {
             node = node.with_history();
         }
+        if let Some(upgrade) = &self.knobs.upgrade {
+            node = node
+                .with_stored_level(storage.stored_level())
+                .with_max_level(upgrade.max_level(self.index, now), fence_floor);
+        }
         self.state = ServerState::Up(Box::new(Process {
             boot,
             wakes_at: node.wake_at(),

@@ -281,6 +281,8 @@ pub struct Client {
     principal: Principal,
     /// The user by whose trust rule it signs in before each attempt.
     signs_in_as: Option<String>,
+    /// The user on whose behalf it acts.
+    on_behalf_of: Option<Box<str>>,
     /// The name of its user. It is empty if the client needs no rights.
     user: Bytes,
     crashes: u64,
@@ -353,6 +355,7 @@ impl Client {
             index,
             principal: Principal::Local,
             signs_in_as: None,
+            on_behalf_of: None,
             user: Bytes::new(),
             crashes: 0,
             dead_until: 0,
@@ -402,6 +405,16 @@ impl Client {
             let user = String::from_utf8_lossy(&self.user).into_owned();
             self.user = format!("{user}+{}", crate::scenario::sign_in::NAME).into();
             self.signs_in_as = Some(user);
+        }
+        self
+    }
+
+    /// The same client as a service, which may act on behalf of a user of its own.
+    pub fn with_delegation(mut self, delegates: bool) -> Self {
+        if delegates && self.index.is_multiple_of(2) {
+            let name = format!("guest-{}", self.index);
+            self.user = format!("{}+{name}", String::from_utf8_lossy(&self.user)).into();
+            self.on_behalf_of = Some(name.into());
         }
         self
     }

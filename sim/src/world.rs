@@ -19,7 +19,9 @@ mod rights_changes;
 mod second_failures;
 mod server_outputs;
 mod server_round_checks;
+mod setting_changes;
 mod snapshot_outputs;
+mod upgrades;
 mod waiter_liveness;
 mod zone_closures;
 
@@ -111,6 +113,8 @@ pub struct World {
     closed_until: Option<Nanos>,
     /// Users, and locks that each of them may not have at present.
     denied: BTreeSet<(usize, usize)>,
+    /// Until then the operator leaves a random change in effect.
+    restores_settings_at: Nanos,
     /// The last slot that was chosen a while before the end. `outsiders` were no members then.
     settled: Slot,
     outsiders: Vec<usize>,
@@ -150,6 +154,7 @@ impl World {
                 Client::new(seed, index, plan.servers, load, keys)
                     .with_users(plan.users)
                     .with_sign_in(plan.signs_in)
+                    .with_delegation(plan.delegates)
             })
             .collect();
         let wishes = plan.wishes.iter();
@@ -182,6 +187,7 @@ impl World {
             admin_requests: 0,
             closed_until: None,
             denied: BTreeSet::new(),
+            restores_settings_at: 0,
             settled: Slot::new(0),
             outsiders: Vec::new(),
             plan,
@@ -218,6 +224,7 @@ impl World {
             self.schedule_decision(client);
         }
         self.schedule_next_fault();
+        self.schedule_upgrades();
         if self.plan.graphs {
             self.schedule_pattern_step(SECOND, failure_patterns::PatternStep::Repair);
         }
@@ -331,6 +338,7 @@ impl World {
                 }
             }
             Event::PowerOn { server } => self.power_on(server),
+            Event::Upgrade { server } => self.crash_server(server, Mark::ServerUpgraded),
             Event::Request {
                 server,
                 tag,

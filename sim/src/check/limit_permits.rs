@@ -10,6 +10,7 @@ use super::lock_holders::LockChecker;
 use crate::run::coverage::{Mark, Marks};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::base::limits::PERMITS_MAX;
 use tenure_core::base::time::ClusterTime;
@@ -163,7 +164,9 @@ impl LimitChecker {
     /// An entry with these events was applied, and `locks` knows its effects.
     pub fn on_entry_applied(
         &mut self,
-        (events, stamp): (&[Event], ClusterTime),
+        events: &[Event],
+        stamp: ClusterTime,
+        level: Level,
         locks: &LockChecker,
         errors: &mut Violations,
         marks: &mut Marks,
@@ -182,7 +185,10 @@ impl LimitChecker {
                         .insert((grant.zone, grant.fence), counted.clone());
                 }
                 self.recent.push(counted.clone());
-                new.push(((grant.zone, grant.fence), counted.counters));
+                // Below level 4 an offer stands even if a limit is lowered before its confirmation.
+                if level >= Level::VERSION_0_3 || matches!(event, Event::Answered { .. }) {
+                    new.push(((grant.zone, grant.fence), counted.counters));
+                }
             }
         }
         for (grant_id, counters) in new {

@@ -10,6 +10,7 @@ mod dry_runs;
 mod event_history;
 mod forced_releases;
 pub mod history;
+mod levels;
 mod limits_and_queues;
 mod lock_updates;
 mod metadata;
@@ -55,6 +56,7 @@ use replies::grants_match_claims::{
     is_granted_as_requested, narrow_to_grant, record_mode_coverage,
 };
 use std::collections::BTreeMap;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ChangeId, Fence, Slot, TicketId, ZoneId};
 use tenure_core::base::limits::HISTORY_MAX;
 use tenure_core::base::time::ClusterTime;
@@ -81,6 +83,8 @@ struct PendingClaim {
     command: Command,
     parts: LockSet,
     arrived: ClusterTime,
+    /// The level at which it arrived.
+    level: Level,
     /// For a claim for any without a selector, the locks that its owner did not hold when it arrived.
     candidates: Vec<Part>,
 }
@@ -147,6 +151,7 @@ pub struct LogReplay {
     queue_order: QueueOrderChecker,
     first_stamp: Option<(Nanos, ClusterTime)>,
     stamp: ClusterTime,
+    first_level: Level,
     /// The last change of the shared configuration.
     last_change: ChangeId,
     changes: Vec<config_changes::AppliedConfigChange>,
@@ -159,7 +164,7 @@ impl LogReplay {
     }
 
     /// The history of a cluster that begins with `genesis`, and whose machines have `limits`.
-    pub fn new(genesis: SharedConfig, limits: Limits) -> Self {
+    pub fn new(genesis: SharedConfig, limits: Limits, first_level: Level) -> Self {
         Self {
             machine: Machine::with_limits(Limits {
                 history: HISTORY_MAX,
@@ -202,6 +207,7 @@ impl LogReplay {
             queue_order: QueueOrderChecker::default(),
             first_stamp: None,
             stamp: ClusterTime::ZERO,
+            first_level,
             last_change: ChangeId::new(0),
             changes: Vec::new(),
         }
@@ -277,7 +283,10 @@ impl LogReplay {
         let remembered = self.machine.requests_len();
         let reviews_taints = self.is_taint_review_running();
         let mut events = Vec::new();
+        let level_before = self.level();
         self.machine.apply(slot, entry, &mut events);
+        let is_raised = self.level() > level_before;
+        marks.hit_if(is_raised && !self.tickets.is_empty(), Mark::LevelRaised);
         if self.machine.snapshot_due().is_some() {
             self.snapshots.record_expected_snapshot(&mut self.machine);
         }
@@ -320,9 +329,14 @@ impl LogReplay {
         self.check_tainted_waiters_are_refused(errors);
         self.check_devices(&events, &commands, errors, marks);
         self.record_busy_locks(slot);
-        let entry = (&events[..], self.stamp);
-        self.permits
-            .on_entry_applied(entry, &self.locks, errors, marks);
+        self.permits.on_entry_applied(
+            &events,
+            self.stamp,
+            level_before,
+            &self.locks,
+            errors,
+            marks,
+        );
         self.lease_ends.check_no_overdue_lease(errors);
         for (zone, key) in self.locks.take_changed_locks() {
             self.reads.on_holders_changed(slot, zone, &key, &self.locks);
@@ -644,6 +658,7 @@ impl LogReplay {
             command: command.clone(),
             parts: parts.clone(),
             arrived: self.stamp,
+            level: self.level(),
             candidates: match acquire.pool {
                 Some(_) => Vec::new(),
                 None => self.unowned_candidates(command),

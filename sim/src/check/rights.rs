@@ -4,12 +4,13 @@
 //! is right if rights that were in force shortly before allowed it.
 
 use super::Violations;
+use crate::scenario::sign_in;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tenure_core::base::ids::ChangeId;
 use tenure_core::base::limits::{LEADERLESS_TIMEOUT, REQUEST_TIMEOUT};
 use tenure_core::base::time::ClusterTime;
-use tenure_core::config::{self, Locks, SharedConfig, Verb};
+use tenure_core::config::{self, Enforcement, Locks, SharedConfig, Verb};
 use tenure_core::protocol::command::{Command, CommandId, Operation};
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::tag_edit::TagEdit;
@@ -91,7 +92,9 @@ impl RightsChecker {
         let mut known = past.map(|(_, rights)| rights).chain(last);
         if let Operation::Acquire(claim) = &command.operation
             && claim.detached
-            && user.contains('+')
+            && user
+                .split_once('+')
+                .is_some_and(|(_, name)| name == sign_in::NAME)
         {
             let has_rule = |rights: &config::Rights| {
                 rights
@@ -152,10 +155,11 @@ fn user_of_rules(name: &str) -> &str {
 
 /// Operators in simulated worlds allow each lock by its name.
 pub(super) fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
-    rights.rules().iter().any(|rule| {
-        let is_it = matches!(&rule.right.locks, Locks::One(one) if one == key.as_bytes());
-        rule.user == user_of_rules(user) && rule.right.verb == Verb::Lock && is_it
-    })
+    rights.enforcement() != Enforcement::On
+        || rights.rules().iter().any(|rule| {
+            let is_it = matches!(&rule.right.locks, Locks::One(one) if one == key.as_bytes());
+            rule.user == user_of_rules(user) && rule.right.verb == Verb::Lock && is_it
+        })
 }
 
 /// Labels need `lock`, the taints of a prefix `force`, and those of a lock either.
@@ -167,10 +171,11 @@ pub(super) fn may_edit(rights: &config::Rights, user: &str, edit: &TagEdit) -> b
 fn may_force(rights: &config::Rights, user: &str, key: &Key) -> bool {
     let prefix = key.path_prefix().map(|it| encode_path_prefix(&it));
     let beginning = prefix.as_deref().unwrap_or(key.as_bytes());
-    rights.rules().iter().any(|rule| {
-        let covers = matches!(&rule.right.locks, Locks::Under(it) if beginning.starts_with(it));
-        rule.user == user_of_rules(user) && rule.right.verb == Verb::Force && covers
-    })
+    rights.enforcement() != Enforcement::On
+        || rights.rules().iter().any(|rule| {
+            let covers = matches!(&rule.right.locks, Locks::Under(it) if beginning.starts_with(it));
+            rule.user == user_of_rules(user) && rule.right.verb == Verb::Force && covers
+        })
 }
 
 #[cfg(test)]

@@ -37,10 +37,10 @@ impl SnapshotChecker {
         &mut self,
         server: usize,
         id: SnapshotId,
-        is_late: bool,
+        is_unplanned: bool,
         errors: &mut Violations,
     ) {
-        if is_late {
+        if is_unplanned {
             self.expected.entry(id.slot).or_insert((id, None));
         }
         let known = self.expected.get(&id.slot).map(|(known, _)| *known);

@@ -71,12 +71,17 @@ impl Plan {
         let mut rand = Rand::stream(seed, "sign-in");
         let mut plan = Self::draw_environments(Scenario::Rights, seed, &mut rand);
         plan.signs_in = true;
-        plan.load.pool_ppm = rand.range(200_000, 600_000);
-        plan.load.sends_selectors = true;
-        plan.load.keys = 4;
-        plan.load.modes_ppm = 0;
-        plan.load.environment_ppm /= 4;
+        plan.add_device_pool(&mut rand);
         plan
+    }
+
+    /// Makes the locks a small pool, whose claims keep their selectors.
+    pub(super) fn add_device_pool(&mut self, rand: &mut Rand) {
+        self.load.pool_ppm = rand.range(200_000, 600_000);
+        self.load.sends_selectors = true;
+        self.load.keys = 4;
+        self.load.modes_ppm = 0;
+        self.load.environment_ppm /= 4;
     }
 
     pub(super) fn draw_environments(faults: Scenario, seed: u64, rand: &mut Rand) -> Self {

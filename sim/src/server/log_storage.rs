@@ -7,6 +7,7 @@ use crate::check::Checkers;
 use crate::hardware::disk::{Disk, PendingSync, SUPERBLOCK};
 use crate::run::coverage::{Mark, Marks};
 use std::collections::VecDeque;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, RecordNo, SegmentNo, Slot, SnapshotId};
 use tenure_core::base::limits::TRAILING_SEAL_AFTER;
 use tenure_core::base::time::HostTime;
@@ -59,6 +60,7 @@ struct InFlightGroup {
 #[derive(Clone, Copy, Debug)]
 enum SuperblockChange {
     Promise(Ballot),
+    Level(Level),
     Truncate(SegmentNo),
 }
 
@@ -78,6 +80,7 @@ pub struct Storage {
     writing: Option<SuperblockWrite>,
     /// The next changes of the superblock. Only one write of it is in progress at a time.
     promise_next: Option<(Ballot, Option<Membership>)>,
+    level_next: Option<Level>,
     truncate_next: Option<(Slot, SnapshotId)>,
     writer: LogWriter,
     backlog: VecDeque<(RecordNo, Record)>,
@@ -103,6 +106,7 @@ impl Storage {
             superblock: Some(superblock),
             writing: None,
             promise_next: None,
+            level_next: None,
             truncate_next: None,
             writer,
             backlog: VecDeque::new(),
@@ -129,6 +133,12 @@ impl Storage {
     /// Whether a sync of the log is in progress.
     pub const fn is_syncing(&self) -> bool {
         self.in_flight.is_some()
+    }
+
+    /// The level in the superblock of a process that starts.
+    pub(super) fn stored_level(&self) -> Level {
+        let durable = self.superblock.as_ref();
+        durable.expect("no write has begun").superblock().level
     }
 
     /// Whether the superblock is being written.
@@ -310,6 +320,17 @@ impl Server {
         self.begin_superblock_write(now, marks)
     }
 
+    /// Writes a level to the superblock, likewise.
+    pub fn begin_level_write(
+        &mut self,
+        now: Nanos,
+        level: Level,
+        marks: &mut Marks,
+    ) -> Option<ScheduledDiskOp> {
+        self.process()?.storage.level_next = Some(level);
+        self.begin_superblock_write(now, marks)
+    }
+
     /// Discards the log up to `upto`, at once or after the write of the superblock in progress.
     pub fn begin_truncate(
         &mut self,
@@ -331,6 +352,11 @@ impl Server {
             (
                 durable.begin_promise(ballot, membership),
                 SuperblockChange::Promise(ballot),
+            )
+        } else if let Some(level) = storage.level_next.take() {
+            (
+                durable.begin_storing_level(level),
+                SuperblockChange::Level(level),
             )
         } else if let Some((upto, snapshot)) = storage.truncate_next.take() {
             let needed = storage.writer.first_needed_segment(upto);
@@ -498,6 +524,10 @@ impl Server {
                 }
                 let process = self.process()?;
                 process.inbox.push_back(Input::Promised { ballot });
+            }
+            SuperblockChange::Level(level) => {
+                let process = self.process()?;
+                process.inbox.push_back(Input::LevelStored { level });
             }
             SuperblockChange::Truncate(first) => {
                 marks.hit(Mark::Truncated);

@@ -7,6 +7,7 @@ use crate::check::Violations;
 use crate::check::call_history::{Call, CallOutcome};
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, Slot, Tag, TicketId};
 use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Token};
@@ -592,6 +593,18 @@ impl Client {
         self.on_session_ended(scene);
     }
 
+    /// Clients send only valid requests, but do not know the level of their cluster.
+    fn on_refused_as_invalid(&mut self, id: u64, reason: &str, scene: &mut ClientContext<'_>) {
+        let is_too_early = reason.contains("upgrade them first")
+            && scene.checkers.replay.first_level() < Level::LATEST;
+        scene.marks.hit_if(is_too_early, Mark::RefusedBeforeUpgrade);
+        let kind = self.abandon_operation(id, scene).map(|op| op.kind);
+        let errors = &mut scene.checkers.errors;
+        errors.check(is_too_early, "a right request is taken", || {
+            format!("{kind:?}: {reason}")
+        });
+    }
+
     fn on_request_failed(&mut self, id: u64, failure: &Failure, scene: &mut ClientContext<'_>) {
         let Some(op) = self.ops.get(&id) else {
             return;
@@ -607,11 +620,7 @@ impl Client {
                 self.finish_operation(id, scene);
                 return;
             }
-            Failure::Invalid(reason) => {
-                let detail = format!("{:?}: {reason}", op.kind);
-                errors.record("a right request is taken", detail);
-                return;
-            }
+            Failure::Invalid(reason) => return self.on_refused_as_invalid(id, reason, scene),
             Failure::Forbidden(_) if op.ends_if_forbidden() => {
                 scene.marks.hit(match op.kind {
                     OpKind::EditTags { .. } => Mark::EditForbidden,

@@ -6,6 +6,7 @@ use super::{Client, ClientContext};
 use crate::Nanos;
 use crate::scenario::MS;
 use bytes::Bytes;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::ItemId;
 use tenure_core::node::input::{ClientRequest, Proof};
 use tenure_core::protocol::answer::Answer;
@@ -50,6 +51,11 @@ fn item_claim_lock_set(queue: &str, selector: Option<&Selector>, order: ChannelO
     LockSet::next_item(queue, selector, order).expect("this is the name of a queue")
 }
 
+/// Below level 5 every override replaces its rate, which the checkers do not model.
+fn has_present_rates(scene: &ClientContext<'_>) -> bool {
+    scene.checkers.replay.has_reached(Level::VERSION_0_4)
+}
+
 impl Client {
     pub(super) fn start_limit_or_item_action(&mut self, scene: &mut ClientContext<'_>) {
         match self.rand.below(100) {
@@ -80,6 +86,9 @@ impl Client {
     }
 
     pub(super) fn change_rate_limit(&mut self, scene: &mut ClientContext<'_>) {
+        if !has_present_rates(scene) {
+            return self.change_limit(scene);
+        }
         let (name, group, period_ms) = self.random_element(&RATES);
         let name = name.to_owned();
         let group = Group::from_text(group).expect("this is a group");
@@ -100,6 +109,9 @@ impl Client {
 
     /// Uses a rate whose override comes and goes within its period, and is stricter or not.
     pub(super) fn use_overridden_rate(&mut self, scene: &mut ClientContext<'_>) {
+        if !has_present_rates(scene) {
+            return self.change_limit(scene);
+        }
         let group = |text| Group::from_text(text).expect("this is a group");
         let name = "starts/ops".to_owned();
         let request = match self.rand.below(8) {

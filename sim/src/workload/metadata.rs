@@ -34,11 +34,13 @@ impl Client {
             ))),
             labels: None,
             // The next write by any client removes the taint.
-            taints: Some(if turn % 4 == 3 {
-                sample_taints()
-            } else {
-                Tags::NONE
-            }),
+            taints: Some(
+                if turn % 4 == 3 && scene.checkers.replay.can_check_taints() {
+                    sample_taints()
+                } else {
+                    Tags::NONE
+                },
+            ),
         };
         let name = match proof {
             // A write with the proof of a session's grant belongs to that session.

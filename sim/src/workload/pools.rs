@@ -4,6 +4,7 @@ use super::claim_options::ChosenLocks;
 use super::operation::{Op, OpKind};
 use super::{Client, ClientContext};
 use crate::check::log_replay::{POOL_LABEL, PoolAnswer};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, Slot};
 use tenure_core::base::limits::LEASE_MS_MAX;
 use tenure_core::node::input::{ClientRequest, Query};
@@ -19,12 +20,18 @@ const COUNT_MAX: usize = 3;
 /// With a tiny budget for reads, a server finishes three searches a second. More would pile up beyond the end of a run.
 const OPEN_SEARCHES_MAX: usize = 2;
 
+/// A server below level 5 drops the hash, and knows a retry only by its candidates.
+fn keeps_search_hashes(scene: &ClientContext<'_>) -> bool {
+    scene.checkers.replay.first_level() >= Level::VERSION_0_4
+}
+
 impl Op {
     /// Every other attempt of a claim for a pool lacks a candidate, as if it followed a new search.
-    pub(super) fn vary_candidates(&mut self) {
+    pub(super) fn vary_candidates(&mut self, scene: &ClientContext<'_>) {
         if let OpKind::Acquire(first) = &self.kind
             && let ClientRequest::Acquire(next) = &mut self.request.ask
             && first.search_hash.is_some()
+            && keeps_search_hashes(scene)
             && first.parts.count() > first.wanted_count()
         {
             let kept = first
@@ -126,6 +133,7 @@ impl Client {
     pub(super) fn maybe_reuse_key(&mut self, op: &Op, scene: &mut ClientContext<'_>) {
         if let OpKind::Acquire(granted) = &op.kind
             && granted.search_hash.is_some()
+            && keeps_search_hashes(scene)
             && matches!(granted.life, Lifetime::Lease { .. })
             && matches!(op.request.client, RetryIdentity::Key(_))
             && self.rand.chance(300_000)

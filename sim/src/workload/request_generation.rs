@@ -542,7 +542,7 @@ impl Client {
         let request = Request {
             zone: ZONE,
             principal,
-            on_behalf_of: None,
+            on_behalf_of: self.on_behalf_of.clone().filter(|_| !as_operator),
             client,
             trace: TraceId::default(),
             from: None,
@@ -594,8 +594,12 @@ impl Client {
         op.request.timing = timing;
         if let Some(user) = &self.signs_in_as {
             crate::scenario::sign_in::sign_in(user, &mut op.request, scene);
+        } else if op.request.principal != Principal::Local
+            && let Some(key) = newest_key_of(&self.user, scene)
+        {
+            op.request.principal = key;
         }
-        op.vary_candidates();
+        op.vary_candidates(scene);
         scene.actions.push(ClientAction::Send {
             server,
             tag,
@@ -650,4 +654,12 @@ impl Client {
         // result.
         self.abandon_operation(id, scene);
     }
+}
+
+/// The key that the admin has last given to a user, or to the service that acts for it.
+fn newest_key_of(user: &[u8], scene: &ClientContext<'_>) -> Option<Principal> {
+    let owner = user.split(|byte| *byte == b'+').next()?;
+    let keys = scene.checkers.replay.shared_config().rights().keys();
+    let newest = keys.iter().rfind(|key| key.user.as_bytes() == owner)?;
+    Some(Principal::Key(newest.hash))
 }

@@ -63,6 +63,9 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         let edit = match self.rand.below(8) {
+            _ if !scene.checkers.replay.can_check_taints() => {
+                removing(TagEdit::taints(key, Tags::NONE), &[FREEZE.0])
+            }
             0 => TagEdit::taints(key, tags(&[NIGHT])),
             1 => TagEdit::taints(key, tags(&[FREEZE])),
             2 => removing(TagEdit::taints(key, Tags::NONE), &[FREEZE.0]),

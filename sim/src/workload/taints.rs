@@ -53,8 +53,8 @@ impl Client {
         }
     }
 
-    fn random_taints(&mut self, ppm: u64) -> Tags {
-        match self.rand.chance(ppm) {
+    fn random_taints(&mut self, ppm: u64, scene: &ClientContext<'_>) -> Tags {
+        match self.rand.chance(ppm) && scene.checkers.replay.can_check_taints() {
             true if self.rand.chance(500_000) => tags(&[FREEZE]),
             true => sample_taints(),
             false => Tags::NONE,
@@ -62,7 +62,7 @@ impl Client {
     }
 
     pub(super) fn write_lock_taints(&mut self, key: Key, scene: &mut ClientContext<'_>) {
-        let request = taint_write_request(key, self.random_taints(400_000));
+        let request = taint_write_request(key, self.random_taints(400_000, scene));
         let name = RetryIdentity::Key(self.next_request_id());
         self.start_operation(OpKind::Write, name, request, scene);
     }
@@ -76,8 +76,9 @@ impl Client {
             false => self.random_element(&[SPARE_PREFIX, SPARE_SUBPREFIX]),
         };
         let prefix = Key::for_path_prefix(prefix).expect("this is a short prefix");
-        let taints = self.random_taints(250_000);
-        let request = match !as_operator && self.rand.chance(300_000) {
+        let taints = self.random_taints(250_000, scene);
+        let is_plain = !as_operator && self.rand.chance(300_000);
+        let request = match is_plain && scene.checkers.replay.can_check_taints() {
             true => taint_write_request(prefix, taints),
             false => ClientRequest::TaintPrefix { prefix, taints },
         };

@@ -22,6 +22,7 @@ impl World {
             self.check_static_grants();
             self.check_removed_stopped();
             self.check_zone_reopened();
+            self.check_final_level();
             let (history, errors) = (&self.checkers.replay, &mut self.checkers.errors);
             history.check_final_permits_and_items(errors, &mut self.marks);
         }

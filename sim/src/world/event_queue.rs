@@ -35,6 +35,8 @@ pub(super) enum Event {
     },
     /// A server is started.
     PowerOn { server: usize },
+    /// A server stops, to start with support for a higher level.
+    Upgrade { server: usize },
     /// A client's request arrives.
     Request {
         server: usize,

@@ -1,18 +1,21 @@
 //! Users, and the rights that an operator gives them.
 
 use super::event_queue::Event;
+use super::setting_changes::rate_removal;
 use super::{Phase, World, lock_key};
 use crate::Nanos;
 use crate::scenario::MS;
 use crate::workload::{SPARE_PREFIX, SPARE_SUBPREFIX, ZONE, user_name};
 use tenure_core::config::{
-    Change, ClaimCondition, Enforcement, KeyHash, Locks, Right, Rights, Rule, TrustRule,
+    Change, ClaimCondition, Enforcement, Locks, Right, Rights, Rule, SharedConfig, TrustRule,
     TrustRuleId, UserQuota, Verb,
 };
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 
 /// How often the operator checks whether users have their intended rights.
 const POLL_EVERY: Nanos = 100 * MS;
+/// The same while random changes take rights away.
+const QUICK_POLL_EVERY: Nanos = 20 * MS;
 /// How often each trust rule is replaced.
 const TRUST_RULE_LIFE: Nanos = 5_000 * MS;
 /// A user, and a lock that it may not have until the end.
@@ -34,25 +37,33 @@ impl World {
     /// request, so the operator checks again and again until the end, when each user has all
     /// rights.
     pub(super) fn reconcile_rights(&mut self) {
-        self.queue.push(self.now + POLL_EVERY, Event::Rights);
+        let pause = match self.plan.changes_settings {
+            true => QUICK_POLL_EVERY,
+            false => POLL_EVERY,
+        };
+        self.queue.push(self.now + pause, Event::Rights);
         if self.phase == Phase::Safety {
             self.denied.insert(NEVER);
         } else {
             self.denied.clear();
         }
         let shared = self.checkers.replay.shared_config().clone();
-        if let Some(change) = self.next_rights_change(shared.rights()) {
+        if self.change_random_setting(&shared) {
+            return;
+        }
+        if let Some(change) = rate_removal(&shared).or_else(|| self.next_rights_change(&shared)) {
             let server = self.server_for_operator(&shared);
             self.request_config_change(server, &shared, change);
         }
     }
 
-    fn next_rights_change(&self, rights: &Rights) -> Option<Change> {
+    fn next_rights_change(&self, shared: &SharedConfig) -> Option<Change> {
+        let rights = shared.rights();
         let mut users = (0..self.plan.users).map(user_name);
         let is_new = |name: &String| rights.keys().iter().all(|key| key.user != *name);
         if let Some(name) = users.find(is_new) {
             return Some(Change::ApiKey {
-                hash: KeyHash::of(&name),
+                hash: self.new_key_hash(&name, shared),
                 user: name,
                 ttl_ms: 24 * 3_600_000,
                 is_only: false,

@@ -203,8 +203,9 @@ impl World {
             | Output::SnapshotDone { .. }
             | Output::Truncate { .. }
             | Output::LoadChunk { .. } => self.handle_snapshot_output(index, output),
-            Output::StoreLevel { .. } => {
-                unreachable!("a simulated cluster begins at the latest level")
+            Output::StoreLevel { level } => {
+                let begun = self.servers[index].begin_level_write(self.now, level, &mut self.marks);
+                self.schedule_disk_op(index, begun);
             }
             Output::History(_) | Output::Retire(_) => {}
             Output::Configured { config } => self.on_config_changed(index, *config),

@@ -6,6 +6,7 @@ use crate::check::promises::PromisePart;
 use crate::run::coverage::{Mark, Marks};
 use crate::server::{Server, index_of, node_id};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, Boot, Slot};
 use tenure_core::config::{Membership, Seat};
 use tenure_core::entry::Entry;
@@ -118,8 +119,12 @@ impl Checkers {
             if let Output::SnapshotDone { id, .. } = output
                 && !process.snapshots.is_receiving_from_peer()
             {
-                let (snapshots, is_late) = (&mut self.replay.snapshots, process.snapshots.is_late);
-                snapshots.on_completed(index, *id, is_late, &mut self.errors);
+                // On reaching level 2, each server makes a snapshot at a slot of its own.
+                let is_unplanned =
+                    process.snapshots.is_late || self.replay.first_level() <= Level::IN_TIME;
+                self.replay
+                    .snapshots
+                    .on_completed(index, *id, is_unplanned, &mut self.errors);
             }
             if let Output::Event(OperatorEvent::Installed { id }) = output {
                 marks.hit(Mark::Installed);

@@ -24,7 +24,10 @@ pub(super) fn decode_commands(
     if entry.kind() != EntryKind::Batch {
         return commands;
     }
-    let is_command = |bytes: &&[u8]| log_codec::decode_time_notice(bytes).is_none();
+    let is_command = |bytes: &&[u8]| {
+        log_codec::decode_time_notice(bytes).is_none()
+            && log_codec::decode_level_notice(bytes).is_none()
+    };
     for bytes in entry.commands().filter(is_command) {
         match log_codec::decode(&Bytes::copy_from_slice(bytes)) {
             Ok(command) => {

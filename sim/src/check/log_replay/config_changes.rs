@@ -4,7 +4,7 @@ use super::super::Violations;
 use super::{AnsweredCommand, LogReplay};
 use crate::run::coverage::{Mark, Marks};
 use tenure_core::base::ids::ChangeId;
-use tenure_core::config::{Access, Change, ChangeConflict};
+use tenure_core::config::{Access, Change, ChangeConflict, Enforcement};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::Configure;
 
@@ -42,7 +42,7 @@ impl LogReplay {
             Answer::Configured { mark } if mark.change > last => {
                 marks.hit(Mark::Configured);
                 if let Some(mark) = coverage_mark_for_change(&configure.change) {
-                    marks.hit(mark);
+                    marks.hit_if(!self.tickets.is_empty(), mark);
                 }
                 let is_next = configure.expect == last;
                 errors.check(is_next, "a change follows the state that was seen", detail);
@@ -87,7 +87,7 @@ impl LogReplay {
     }
 }
 
-/// The mark of an operator's change, if it has one.
+/// The mark of a change that is made while claims wait. A new variant needs one, and a scenario that reaches it.
 const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
     match change {
         Change::ElectionTimeout(_) => Some(Mark::ChangesElectionTimeout),
@@ -101,27 +101,30 @@ const fn coverage_mark_for_change(change: &Change) -> Option<Mark> {
             access: Access::Draining | Access::Frozen,
             ..
         } => Some(Mark::Closes),
-        Change::Member(_)
-        | Change::Zone { .. }
-        | Change::RemoveZone(..)
-        | Change::Policy(_)
-        | Change::Role { .. }
-        | Change::Uninvite { .. }
-        | Change::Epoch(_)
-        | Change::Drain { .. }
-        | Change::Access { .. }
-        | Change::Rate { .. }
-        | Change::Enforce(_)
-        | Change::ApiKey { .. }
-        | Change::SetApiKey { .. }
-        | Change::RemoveApiKey { .. }
-        | Change::Trust(_)
-        | Change::Untrust(_)
-        | Change::Allow(_)
-        | Change::Disallow(_)
-        | Change::RemoveUser(_)
-        | Change::Retention(_)
-        | Change::Tunnel(_)
-        | Change::Group(_) => None,
+        Change::Member(_) => Some(Mark::ChangesMember),
+        Change::Zone { .. } => Some(Mark::SetsZone),
+        Change::RemoveZone(..) => Some(Mark::RemovesZone),
+        Change::Policy(_) => Some(Mark::ChangesPolicy),
+        Change::Role { .. } => Some(Mark::PlansRole),
+        Change::Uninvite { .. } => Some(Mark::Uninvites),
+        Change::Drain { drains: true, .. } => Some(Mark::BeginsDrain),
+        Change::Drain { .. } => Some(Mark::EndsDrain),
+        Change::Access { .. } => Some(Mark::Opens),
+        Change::Rate { rate: Some(_), .. } => Some(Mark::SetsZoneRate),
+        Change::Rate { .. } => Some(Mark::RemovesZoneRate),
+        Change::Enforce(Enforcement::On) => Some(Mark::BeginsEnforcement),
+        Change::Enforce(_) => Some(Mark::EndsEnforcement),
+        Change::ApiKey { .. } => Some(Mark::AddsApiKey),
+        Change::SetApiKey { .. } => Some(Mark::ExtendsApiKey),
+        Change::RemoveApiKey { .. } => Some(Mark::RemovesApiKey),
+        Change::Trust(_) => Some(Mark::Trusts),
+        Change::Untrust(_) => Some(Mark::Untrusts),
+        Change::Allow(_) => Some(Mark::Allows),
+        Change::Disallow(_) => Some(Mark::Disallows),
+        Change::RemoveUser(_) => Some(Mark::RemovesUser),
+        Change::Retention(_) => Some(Mark::ChangesRetention),
+        Change::Tunnel(_) => Some(Mark::ChangesTunnel),
+        // A stop-sign is no command, and `crate::groups` has marks of its own.
+        Change::Epoch(_) | Change::Group(_) => None,
     }
 }

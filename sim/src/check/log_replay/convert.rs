@@ -109,6 +109,7 @@ impl LogReplay {
             command: command.clone(),
             parts: convert.parts.clone(),
             arrived: self.stamp,
+            level: self.machine.level(),
             candidates: Vec::new(),
         });
     }

@@ -4,6 +4,7 @@
 use super::super::Violations;
 use super::LogReplay;
 use crate::run::coverage::{Mark, Marks};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Seed, Slot, TicketId};
 use tenure_core::entry::{Entry, EntryKind};
 use tenure_core::machine::Machine;
@@ -36,6 +37,12 @@ impl LogReplay {
         // An overdue grant that is not swept yet blocks a dry run, but not a command.
         let mut due = self.machine.next_deadline().into_iter();
         if slot != self.applied_slot() || due.any(|due| due <= self.stamp) {
+            return;
+        }
+        // A server drops the selector of a claim that arrives before level 6.
+        let has_selector =
+            matches!(&command.operation, Operation::Acquire(claim) if claim.pool.is_some());
+        if has_selector && self.first_level() < Level::VERSION_0_5 {
             return;
         }
         let answer = self.apply_to_machine_copy(command);

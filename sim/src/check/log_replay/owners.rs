@@ -7,6 +7,7 @@ use crate::check::lock_holders::are_modes_compatible;
 use crate::run::coverage::{Mark, Marks};
 use bytes::Bytes;
 use std::collections::BTreeMap;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, Slot, ZoneId};
 use tenure_core::protocol::answer::{Blocker, Grant};
 use tenure_core::protocol::command::{Command, Operation};
@@ -100,9 +101,11 @@ impl LogReplay {
         })
     }
 
-    /// The locks of a claim for any that its owner does not hold. Other commands have none.
+    /// The locks of a claim for any that its owner does not hold, and below level 5 all. Other commands have none.
     pub(super) fn unowned_candidates(&self, command: &Command) -> Vec<Part> {
-        let is_unowned = |part: &&Part| !self.is_held_by_owner(command, &part.key);
+        let is_unowned = |part: &&Part| {
+            self.level() < Level::VERSION_0_4 || !self.is_held_by_owner(command, &part.key)
+        };
         match &command.operation {
             Operation::Acquire(claim) if claim.any.is_some() => {
                 claim.parts.iter().filter(is_unowned).cloned().collect()
@@ -120,7 +123,9 @@ impl LogReplay {
     ) {
         let is_new = |it: &Blocker| self.owners.new_grants.contains(&(command.zone, it.fence));
         errors.check(
-            !self.has_enough_candidates(command) || by.iter().any(is_new),
+            !self.has_enough_candidates(command)
+                || by.iter().any(is_new)
+                || self.level() < Level::VERSION_0_4,
             ONLY_CHOSEN_LOCKS,
             || format!("{command:?} was refused because of {by:?}"),
         );
@@ -137,7 +142,8 @@ impl LogReplay {
                     .of(&part.key)
                     .is_some_and(|held| are_modes_compatible(held.mode, part.mode))
             };
-            errors.check(claim.parts.iter().any(can_share), ONLY_CHOSEN_LOCKS, || {
+            let is_allowed = claim.parts.iter().any(can_share) || claim.level < Level::VERSION_0_4;
+            errors.check(is_allowed, ONLY_CHOSEN_LOCKS, || {
                 format!("{claim:?} was refused because of {live:?}")
             });
         }
