@@ -8,6 +8,7 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
+use std::process;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{
     Ballot, Boot, ClusterId, Epoch, Fence, Incarnation, NodeId, RequestId, RequestSeq, Seed,
@@ -27,6 +28,7 @@ use tenure_core::protocol::command::{
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_core::protocol::log_codec;
+use tenure_core::wal::backup_header::HEADER_BYTES;
 use tenure_core::wal::snapshot_file::SnapshotEncoder;
 
 const SESSION: SessionId = SessionId::new(0x55);
@@ -44,6 +46,11 @@ fn main() -> io::Result<()> {
     add_random_inputs("superblock", 2, 16, 40)?;
     add_random_inputs("history", 4, 8, 24)?;
     add_random_inputs("wal", 6, 9, 220)?;
+    add_level_inputs()?;
+    add_released_inputs()?;
+    for (name, bytes) in read_vectors("groups.txt")? {
+        add_corpus_file("group_messages", &name, &bytes)?;
+    }
     add_snapshot_file_inputs()
 }
 
@@ -151,6 +158,51 @@ fn add_limit_and_queue_inputs() -> io::Result<()> {
     }
     for (name, bytes) in read_vectors("commands_level_3.txt")? {
         add_corpus_file("command", &name, &bytes)?;
+    }
+    Ok(())
+}
+
+/// The golden commands, snapshots, requests and answers of each level that has files of its own.
+fn add_level_inputs() -> io::Result<()> {
+    for level in 4..Level::LATEST.get() {
+        for (name, bytes) in read_vectors(&format!("level_{level}.txt"))? {
+            let file = format!("level_{level}_{name}");
+            match &*name {
+                "snapshot" => add_corpus_file("snapshot", &file, &[&[1], &*bytes].concat())?,
+                _ => add_corpus_file("command", &file, &bytes)?,
+            }
+        }
+        let targets = ["requests", "answers"].into_iter().cycle();
+        let vectors = read_vectors(&format!("client_level_{level}.txt"))?;
+        for (target, (name, bytes)) in targets.zip(vectors) {
+            let file = format!("level_{level}_{name}");
+            add_corpus_file(target, &file, &[&[13], &*bytes].concat())?;
+        }
+    }
+    Ok(())
+}
+
+/// Files that each release has written, from its archive of a cluster with users.
+fn add_released_inputs() -> io::Result<()> {
+    for release in fs::read_dir(crate_root().join("tests/released/data"))? {
+        let release = release?;
+        let archive = release.path().join("secure.tar.gz");
+        let add = |target, name, member, part: fn(&[u8]) -> &[u8]| {
+            let mut tar = process::Command::new("tar");
+            let found = tar.arg("-xzOf").arg(&archive).arg(member).output()?;
+            if !found.status.success() {
+                return Ok(()); // this release has no such file
+            }
+            let name = format!("{name}_of_{}", release.file_name().display());
+            add_corpus_file(target, &name, part(&found.stdout))
+        };
+        add("backup", "header", "tenure.backup", |file| {
+            &file[..HEADER_BYTES]
+        })?;
+        add("backup", "log_end_1", "data-1/log-end", |file| file)?;
+        add("backup", "log_end_2", "data-2/log-end", |file| file)?;
+        add("config", "members", "data-1/members", |file| &file[8..])?; // after the checksum
+        add("apply_file", "export", "cluster.toml", |file| file)?;
     }
     Ok(())
 }

@@ -6,11 +6,17 @@ use std::path::{Path, PathBuf};
 /// A target, with the name of its program and of its folder in the corpus.
 type Target = (&'static str, fn(&[u8]));
 
-const TARGETS: [Target; 11] = [
+const TARGETS: [Target; 17] = [
     ("answers", crate::answers),
+    ("apply_file", crate::apply_file),
+    ("backup", crate::backup),
+    ("certificate", crate::certificate),
     ("command", crate::command),
     ("config", crate::config),
+    ("group_messages", crate::group_messages),
     ("history", crate::history),
+    ("http_request", crate::http_request),
+    ("id_token", crate::id_token),
     ("peer", crate::peer),
     ("requests", crate::requests),
     ("snapshot", crate::snapshot),
@@ -18,6 +24,18 @@ const TARGETS: [Target; 11] = [
     ("superblock", crate::superblock),
     ("text", crate::text),
     ("wal", crate::wal),
+];
+
+/// A target whose parser accepts each input of its corpus, unless the name of that begins with `refused_`.
+type Parser = (&'static str, fn(&[u8]) -> bool);
+
+const PARSERS: [Parser; 6] = [
+    ("apply_file", crate::apply_file::is_accepted),
+    ("backup", crate::backup::is_accepted),
+    ("certificate", crate::certificate::is_accepted),
+    ("group_messages", crate::group_messages::is_accepted),
+    ("http_request", crate::http_request::is_accepted),
+    ("id_token", crate::id_token::is_accepted),
 ];
 
 /// How many bytes of a file are changed, and at how many offsets it is cut. A debug build does this
@@ -74,6 +92,20 @@ fn every_file_of_the_corpus_holds() {
             run_input(target, &name, &input);
         }
     }
+}
+
+/// A search seldom gets far into a parser without an input that it accepts.
+#[test]
+fn the_corpus_reaches_the_end_of_each_parser() {
+    let mut surprises = Vec::new();
+    for (target, is_accepted) in PARSERS {
+        for (path, input) in read_corpus(target) {
+            if is_accepted(&input) == path.contains("/refused_") {
+                surprises.push(path);
+            }
+        }
+    }
+    assert!(surprises.is_empty(), "{surprises:#?}");
 }
 
 #[test]

@@ -17,17 +17,29 @@
 //! | [`superblock`] | its four copies     | a promise that was durable is never forgotten          |
 //! | [`history`]  | the history's records, extracts and files | after damage an answer is the same, or says that it is incomplete |
 //! | [`text`]     | a user's text         | what is read is printed as a text with the same meaning |
+//! | [`group_messages`] | a call between groups | what is read can be written, and read again       |
+//! | [`backup`]   | a backup's header, a log's end marker | what is read can be written, and read again |
+//! | [`http_request`] | a request's head and body | accepted, or refused as the client's error     |
+//! | [`id_token`] | a token and its issuer's keys | only a signed name gets in                     |
+//! | [`certificate`] | a client's certificate | only a signed name gets in                         |
+//! | [`apply_file`] | a file for `apply`  | its export is read as the same state; an error is plain text |
 //!
-//! Every target also limits the memory to a multiple of the input.
+//! The targets for Tenure's own binary formats also limit the memory to a multiple of the input.
 
 use std::{env, fs, io};
 
+mod apply_file;
+mod backup;
+mod certificate;
 mod client_protocol;
 mod command;
 mod config;
 #[cfg(test)]
 mod corpus_replay;
+mod group_messages;
 mod history;
+mod http_request;
+mod id_token;
 mod input_choices;
 mod memory_limit;
 mod peer;
@@ -37,10 +49,16 @@ mod superblock;
 mod text;
 mod wal;
 
+pub use apply_file::apply_file;
+pub use backup::backup;
+pub use certificate::certificate;
 pub use client_protocol::{answers, requests};
 pub use command::command;
 pub use config::config;
+pub use group_messages::group_messages;
 pub use history::history;
+pub use http_request::http_request;
+pub use id_token::id_token;
 pub use peer::peer;
 pub use snapshot::snapshot;
 pub use snapshot_file::snapshot_file;

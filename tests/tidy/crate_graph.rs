@@ -29,7 +29,7 @@ const ALLOWED_DEPENDENCIES: &[(&str, &[&str])] = &[
         "sim",
         &["core", "rt", "history", "host", "tcp", "http", "client"],
     ),
-    ("fuzz", &["core", "history"]),
+    ("fuzz", &["core", "rt", "history", "http", "cli"]),
     ("tests", &["core", "service"]),
     ("tests/tidy", &[]),
 ];

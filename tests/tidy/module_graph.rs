@@ -63,6 +63,7 @@ const HTTP: Layers = Layers {
         "bodies",
         "api",
         "serve",
+        "fuzzing",
     ],
     independent: &[],
     exempts_tests: true,

@@ -17,6 +17,8 @@ mod api;
 pub mod bodies;
 pub mod client;
 mod context;
+#[doc(hidden)]
+pub mod fuzzing;
 mod handlers;
 mod metrics;
 mod request;

@@ -27,14 +27,13 @@ pub use external_host_connector::ExternalTlsError;
 pub use external_host_connector::is_ca_as_server_error;
 pub use forwarded_client::ForwardedClient;
 pub use operator_certs::{CertError, OperatorCerts};
-pub use peer_identity::{AuthenticatedUser, PeerIdentity};
+pub use peer_identity::{AuthenticatedUser, CertificateChecker, PeerIdentity};
 pub use pinned_clients::PinnedCertificate;
 pub(crate) use stream::TlsStream;
 pub use trusted_authorities::{read_trusted_authorities, system_ca_file};
 
 use cluster_authority::RenewingCertificate;
 use cluster_cert_verifier::{CertificateRole, ClientVerifier, ServerVerifier, TrustedAuthorities};
-use peer_identity::CertificateChecker;
 use rustls::client::{ResolvesClientCert, Resumption, WantsClientCert};
 use rustls::crypto::aws_lc_rs::{default_provider, kx_group};
 use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms};
@@ -166,10 +165,7 @@ impl TlsAcceptor {
         }
         Self {
             config: Arc::new(config),
-            checker: CertificateChecker {
-                authorities,
-                operator_certs: operator_certs.clone(),
-            },
+            checker: CertificateChecker::new(authorities, operator_certs.clone()),
             port,
             allows_plain_http: false,
         }
@@ -227,10 +223,7 @@ impl Connector {
         let config = Self::config_builder(TrustedAuthorities::Own(authorities.clone()));
         let operator_certs = OperatorCerts::default();
         Self {
-            checker: Some(CertificateChecker {
-                authorities,
-                operator_certs,
-            }),
+            checker: Some(CertificateChecker::new(authorities, operator_certs)),
             ..Self::from_config(config.with_client_cert_resolver(Arc::new(me.clone())))
         }
     }

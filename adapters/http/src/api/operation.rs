@@ -13,6 +13,7 @@ use crate::transport::body::Body;
 use bytes::Bytes;
 use http::StatusCode;
 use http::header::{IF_MATCH, IF_NONE_MATCH};
+use http::request::Parts;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -73,6 +74,8 @@ pub(crate) struct ApiOperation {
     pub(crate) specs: &'static [FieldSpec],
     pub(crate) body_bytes_max: usize,
     pub(crate) handler: fn(Context, Bytes) -> HandlerFuture,
+    /// Reads the fields as the handler does, for the fuzz target.
+    pub(crate) check_fields: fn(&Parts, &[u8]) -> Result<(), Problem>,
     /// The fields and headers that are required.
     pub(crate) required: &'static [&'static str],
     /// The optional fields that its example includes.
@@ -105,6 +108,7 @@ macro_rules! operations {
                 specs: $crate::api::operation::handler_field_specs($handler).1,
                 body_bytes_max: $crate::request::field_reader::BODY_BYTES_MAX,
                 handler: |context, body| Box::pin($crate::api::operation::run_handler(context, body, $handler)),
+                check_fields: $crate::api::operation::field_check_for($handler),
                 required: &[],
                 in_example: &[],
                 response: $answer,
@@ -120,6 +124,12 @@ pub(crate) const fn handler_field_specs<P: Params, F>(
     _: fn(Context, Box<P>) -> F,
 ) -> (&'static [&'static str], &'static [FieldSpec]) {
     (P::NAMES, P::SPECS)
+}
+
+pub(crate) const fn field_check_for<P: Params, F>(
+    _: fn(Context, Box<P>) -> F,
+) -> fn(&Parts, &[u8]) -> Result<(), Problem> {
+    |head, body| P::read(head, body, &mut Vec::new()).map(drop)
 }
 
 /// Reads the fields of a request, and lets its handler answer.

@@ -86,7 +86,7 @@ fn invalid_address() -> Problem {
 }
 
 /// The name of a zone in the address, and the address within the zone.
-fn split_zone_prefix(path: &str) -> Option<(&str, String)> {
+pub(crate) fn split_zone_prefix(path: &str) -> Option<(&str, String)> {
     let (name, rest) = path.strip_prefix("/v1/zones/")?.split_once('/')?;
     let is_split = !name.is_empty() && !rest.is_empty();
     is_split.then(|| (name, format!("/v1/{rest}")))

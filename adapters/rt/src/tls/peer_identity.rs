@@ -68,12 +68,20 @@ enum CallerCredential {
 
 /// Determines the identity that a certificate proves.
 #[derive(Clone, Debug)]
-pub(super) struct CertificateChecker {
-    pub(super) authorities: Authorities,
-    pub(super) operator_certs: OperatorCerts,
+pub struct CertificateChecker {
+    authorities: Authorities,
+    operator_certs: OperatorCerts,
 }
 
 impl CertificateChecker {
+    /// Trusts the cluster's own authorities, and those that an operator has added.
+    pub const fn new(authorities: Authorities, operator_certs: OperatorCerts) -> Self {
+        Self {
+            authorities,
+            operator_certs,
+        }
+    }
+
     fn trust_versions(&self) -> [u64; 2] {
         [
             self.authorities.version(),
@@ -84,7 +92,7 @@ impl CertificateChecker {
     /// The identity that a certificate proved `at` this time. Later only its authority and its
     /// revocation are checked again. Otherwise a client with short-lived certificates would lose its
     /// locks with the next change of either.
-    fn authenticate(&self, chain: &[CertificateDer<'_>], at: Duration) -> AuthenticatedUser {
+    pub fn authenticate(&self, chain: &[CertificateDer<'_>], at: Duration) -> AuthenticatedUser {
         if let Some(hash) = chain.first().and_then(pinned_certificate_hash) {
             return AuthenticatedUser::Enrolled(hash);
         }

@@ -7,7 +7,7 @@ use clap::{Arg, Args as _, Command};
 
 /// Tests run in the folder of their crate.
 const REFERENCE: &str = "../../docs/reference/commands.md";
-const REGENERATE: &str = "TENURE_ACCEPT=1 cargo test -p tenure-cli --bin tenure reference";
+const REGENERATE: &str = "TENURE_ACCEPT=1 cargo test -p tenure-cli --lib reference";
 
 #[test]
 fn the_full_help_describes_each_command_once_in_one_line() {

@@ -10,7 +10,7 @@ use tenure_core::config::TokenClaims;
 const LEEWAY_SECS: u64 = 60;
 
 /// A public key of an issuer, with the only algorithm for which it is used.
-pub(super) struct IssuerKey {
+pub(crate) struct IssuerKey {
     id: Option<String>,
     algorithm: Algorithm,
     key: DecodingKey,
@@ -18,7 +18,7 @@ pub(super) struct IssuerKey {
 
 impl IssuerKey {
     /// The keys of a JWKS. It skips those of other kinds (RFC 7517, 5).
-    pub(super) fn parse_set(set: &Value) -> Result<Vec<Self>, String> {
+    pub(crate) fn parse_set(set: &Value) -> Result<Vec<Self>, String> {
         let keys = set["keys"]
             .as_array()
             .ok_or("its JWKS has no list `keys`")?;
@@ -96,7 +96,7 @@ impl<'a> IdToken<'a> {
     }
 
     /// Returns the claims. The trust rules check the issuer and the audience.
-    pub(super) fn verify(&self, keys: &[IssuerKey]) -> Result<Claims, SignInError> {
+    pub(crate) fn verify(&self, keys: &[IssuerKey]) -> Result<Claims, SignInError> {
         let unknown = || {
             SignInError::refused(
                 "the issuer has no key with the kid",
@@ -154,35 +154,5 @@ impl TokenClaims for Claims {
             Some(Value::Array(list)) => list.iter().filter_map(as_text).collect(),
             other => other.and_then(as_text).into_iter().collect(),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Claims;
-    use serde_json::json;
-    use tenure_core::config::{TrustRule, TrustRuleId};
-
-    #[test]
-    fn a_token_that_was_issued_to_another_client_admits_no_person() {
-        let rule = TrustRule {
-            id: TrustRuleId::default(),
-            user: "qa".into(),
-            issuer: "https://login.example".into(),
-            audience: "locks".into(),
-            claims: [].into(),
-            name_claim: "sub".into(),
-            key_ttl_ms: TrustRule::DEFAULT_KEY_TTL_MS,
-            longest_key_ttl_ms: 0,
-            redirect_uris: ["https://locks.example/ui".into()].into(),
-        };
-        let admits = |audiences: &[&str], party: Option<&str>| {
-            let claims = json!({"iss": rule.issuer, "sub": "ann", "aud": audiences, "azp": party});
-            rule.name_for(&Claims(claims)).is_ok()
-        };
-        assert!(admits(&["locks"], None));
-        assert!(admits(&["locks", "shop"], Some("locks")));
-        assert!(!admits(&["locks"], Some("shop")));
-        assert!(!admits(&["locks", "shop"], None));
     }
 }

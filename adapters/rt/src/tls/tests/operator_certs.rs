@@ -169,10 +169,7 @@ fn what_a_certificate_is_worth_changes_while_its_connection_lasts() {
     let handshake =
         Duration::from_secs(date_time_ymd(2019, 12, 31).unix_timestamp().unsigned_abs());
     let chain = [web.certificate.der().clone()];
-    let checker = CertificateChecker {
-        authorities: authority(1),
-        operator_certs: certs.clone(),
-    };
+    let checker = CertificateChecker::new(authority(1), certs.clone());
     let caller = PeerIdentity::from_chain(Some(&chain), handshake, &checker);
     assert_eq!(caller.user(), AuthenticatedUser::Certified("cert:web"));
     believe("");

@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::connection::Connection;
-use super::file::LAST_LINE;
+use super::file::{LAST_LINE, StateFile};
 use super::state::{DEFAULT_ZONE, Fields, Item, State, key_expiry};
 use super::values::format_ms;
 use crate::args::ServiceArgs;
@@ -17,6 +17,16 @@ use tenure_core::config::TrustRule;
 pub(crate) async fn run(service: &ServiceArgs) -> Result<(), Exit> {
     let cluster = Cluster::read(&mut Connection::to_home(service).await?).await?;
     print_line(format_state(cluster.state()))
+}
+
+/// The state in a file as `export` prints it, for the fuzz target.
+///
+/// # Errors
+///
+/// The message with which `apply` refuses the file.
+pub fn reformat_state_file(bytes: &[u8]) -> Result<String, String> {
+    let file = StateFile::parse("cluster.toml".as_ref(), bytes).map_err(|exit| exit.message)?;
+    Ok(format_state(file.state()))
 }
 
 fn format_state(state: &State) -> String {

@@ -34,7 +34,11 @@ impl StateFile {
     pub(super) fn read(path: &Path) -> Result<Self, Exit> {
         let bytes =
             std::fs::read(path).map_err(Exit::with_subject(Code::Config, path.display()))?;
-        let text = decode_text(&bytes).map_err(Exit::with_subject(Code::Config, path.display()))?;
+        Self::parse(path, &bytes)
+    }
+
+    pub(super) fn parse(path: &Path, bytes: &[u8]) -> Result<Self, Exit> {
+        let text = decode_text(bytes).map_err(Exit::with_subject(Code::Config, path.display()))?;
         let mut file = Self {
             path: path.into(),
             text: text.into(),
