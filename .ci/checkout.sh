@@ -37,4 +37,4 @@ elif ! commit=$(snapshot) || ! update_checkout "$commit"; then
   echo "error: cannot copy this clone to $checkout. Remove that folder if it is damaged" >&2
   exit 1
 fi
-exec bash "$checkout/.ci/${0##*/}" "$@"
+TENURE_CLONE=$PWD exec bash "$checkout/.ci/${0##*/}" "$@"

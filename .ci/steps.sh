@@ -88,6 +88,20 @@ step() { # name, command...
   return 1
 }
 
+# Runs a step, and adds its result to the verdict. With skipped tests, only a failure counts.
+recorded_step() { # name, command...
+  local name=$1 failures=()
+  is_chosen "$name" || return 0
+  if ! step "$@"; then
+    mapfile -t failures < <(sed -n 's/^open failure: //p' "$logs/$name.log")
+    [ ${#failures[@]} -gt 0 ] || failures=(failed)
+  elif grep -aq 'SKIPPED (' "$logs/$name.log"; then
+    return 0
+  fi
+  .ci/verdict record "${0##*/} $name" "$(($(tail -n 1 "$logs/$name.cpu")))" "${failures[@]}" || echo "verdict 0 1 0" >>"$totals"
+  [ ${#failures[@]} = 0 ]
+}
+
 # Lists each test program, and each test that took more than 5 s, the slowest first.
 list_times() {
   cat "$logs"/*.log | grep -aE '^(program|test) .* <[0-9.]+s>$' | sed -E 's/(.*) <(.*)s>$/\2 s  \1/' |
@@ -175,6 +189,9 @@ with_program() { TENURE="$built/tenure" run_for 1200 "$@"; }
 conformance() { # driver...
   TENURE_RUST_DRIVER="$built/examples/conformance-driver" with_program tests/conformance/run "$@"
 }
+
+# It has a build of its own, since a flag replaces tokio.
+cargo_madsim() { CARGO_TARGET_DIR="$CARGO_TARGET_DIR/madsim" CARGO_INCREMENTAL=0 cargo madsim "$@"; }
 
 # Runs one line of .ci/seeds.
 run_seed() { # kind, seed or arguments

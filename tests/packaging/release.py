@@ -180,6 +180,12 @@ def check_notes() -> None:
     assert run(notes, "--rehearse") == "locks\n"
     assert "CHANGELOG.md" in refusal(notes, tag)
     changelog.write_text(f"# Changes\n## {VERSION}\n### New\nlocks\n## 0.0.1\nold\n")
+    verdict = clone / ".ci/verdict"
+    verdict.parent.mkdir()
+    verdict.write_text("#!/bin/sh\necho .ci/long marks\nexit 1\n")
+    verdict.chmod(0o755)
+    assert ".ci/long marks" in refusal(notes, tag)
+    verdict.write_text("#!/bin/sh\necho Nothing is lacking.\n")
     assert run(notes, tag) == "### New\nlocks\n"
     assert tag in refusal(notes, VERSION)
     for name in versioned:

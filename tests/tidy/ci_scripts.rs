@@ -1,6 +1,6 @@
 //! Checks how the scripts in `.ci` choose their work, and which files they check.
 
-use crate::source;
+use crate::{skip, source};
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
@@ -24,7 +24,7 @@ fn a_change_selects_its_checks_and_those_of_its_users() {
         ("", ""),
         (
             "adapters/tcp/src/mesh.rs",
-            "tenure-cli tenure-server tenure-tcp",
+            "tenure-cli tenure-fuzz tenure-server tenure-tcp",
         ),
         ("adapters/clients/go/lock.go", "driver:go"),
         ("adapters/clients/java/pom.xml", "driver:java"),
@@ -53,21 +53,14 @@ fn every_package_is_checked_after_a_change_of_its_own_or_of_the_dependencies() {
 }
 
 #[test]
-fn searches_get_their_shares_of_the_time_across_runs() {
-    let progress = format!("{}/soak-progress", env!("CARGO_TARGET_TMPDIR"));
-    let next = |chosen: &str, seconds_left: &str, earlier_parts: &str| {
-        std::fs::write(&progress, earlier_parts).expect("there is room");
-        let table = "large 3 100\nsmall 1 90";
-        run(".ci/next-search", &[chosen, seconds_left, &progress], table).join(" ")
-    };
-    let both = "large small";
-    assert_eq!(next(both, "600", ""), "large 0");
-    assert_eq!(next(both, "600", "large\n"), "large 1");
-    assert_eq!(next(both, "600", "large\nlarge\n"), "small 0");
-    assert_eq!(next("small", "600", ""), "small 0");
-    // A part that would not end in time does not begin.
-    assert_eq!(next(both, "95", ""), "small 0");
-    assert_eq!(next(both, "85", ""), "");
+#[ignore = "needs python3"]
+fn the_verdict_follows_the_sources_and_adds_up_the_time_of_searches() {
+    let is_installed = || Command::new("python3").arg("-V").output().is_ok();
+    if !skip::can_run("python3", is_installed) {
+        return;
+    }
+    let folder = format!("{}/verdict", env!("CARGO_TARGET_TMPDIR"));
+    run("tests/tidy/verdict", &[&folder], "");
 }
 
 /// With other features, CI could pass while the README's command fails.

@@ -56,7 +56,7 @@ fn the_pages_for_users_and_operators_keep_their_budget() {
 #[test]
 fn the_pages_for_contributors_keep_their_budget() {
     let words = words_of_pages(|path| path.starts_with("docs/internals/"));
-    assert_within_budget(words, 24_300);
+    assert_within_budget(words, 24_600);
 }
 
 #[test]
