@@ -211,6 +211,38 @@ mod tests {
     }
 
     #[test]
+    fn each_shape_of_pattern_covers_exactly_its_locks() {
+        let locks = [
+            "a",
+            "a/b",
+            "a/bc",
+            "ab",
+            "b/a/b",
+            "{env=prod}",
+            "{env=prod, team=qa}",
+            "{env=test, team=qa}",
+            "{_queue=mail, env=prod}",
+        ];
+        for (pattern, covered) in [
+            ("*", &locks[..]),
+            ("a/*", &locks[1..3]),
+            ("a/b", &locks[1..2]),
+            ("{env=prod}", &locks[5..6]),
+            ("{env=prod, *}", &locks[5..7]),
+            ("{env=prod, team=qa, *}", &locks[6..7]),
+            ("{_queue=mail, *}", &locks[8..]),
+        ] {
+            for lock in locks {
+                assert_eq!(
+                    pattern_matches(pattern, lock),
+                    covered.contains(&lock),
+                    "{lock} by {pattern}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn a_star_after_pairs_means_any_further_pairs() {
         let pattern = "{_queue=\"a\", *}";
         assert!(

@@ -4,10 +4,9 @@
 
 use super::*;
 use crate::base::limits::SIGNED_KEY_MS_MAX;
-use crate::node::Secrets;
-use crate::protocol::key::{Key, parse_pattern};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use hmac::{Hmac, Mac as _};
 
 const NOW: TimeOfDay = TimeOfDay::from_millis(1_800_000_000_000);
 
@@ -43,6 +42,10 @@ impl TokenClaims for Token {
             .map(String::from)
             .collect()
     }
+}
+
+fn signer_with(token_key: u8) -> KeySigner {
+    KeySigner::new(vec![Hmac::new_from_slice(&[token_key; 32]).unwrap()])
 }
 
 fn trust_rule(claims: &str, name_claim: &str, is_for_people: bool) -> TrustRule {
@@ -209,14 +212,12 @@ fn a_signed_key_needs_its_token_key_its_rule_and_its_time() {
         let sibling = TrustRule::sample("qa", 2);
         let with_sibling = changed(&genesis(), &Change::Trust(Box::new(sibling)));
         let with_both = changed(&with_sibling, &Change::Trust(Box::new(rule.clone())));
-        let key = Secrets::new([7; 32])
-            .key_signer()
-            .issue(&rule, "ann", NOW, None, "20cd");
+        let key = signer_with(7).issue(&rule, "ann", NOW, None, "20cd");
         let Principal::Signed(proof) = Identity::of_api_key(key).principal else {
             panic!("it is signed");
         };
         let is_admitted = |token_key, shared: &SharedConfig, age_ms| {
-            let signer = Secrets::new([token_key; 32]).key_signer();
+            let signer = signer_with(token_key);
             let now = NOW.plus(Duration::from_millis(age_ms));
             signer.authenticate(&proof, shared.rights(), now).is_ok()
         };
@@ -234,7 +235,7 @@ fn a_signed_key_needs_its_token_key_its_rule_and_its_time() {
 
 #[test]
 fn the_signature_covers_each_part_that_a_client_could_take_from_another_key() {
-    let signer = Secrets::new([7; 32]).key_signer();
+    let signer = signer_with(7);
     let rules = [1, 2].map(|id| TrustRule::sample("qa", id));
     let shared = rules.iter().fold(genesis(), |shared, rule| {
         changed(&shared, &Change::Trust(Box::new(rule.clone())))
@@ -269,9 +270,7 @@ fn the_signature_covers_each_part_that_a_client_could_take_from_another_key() {
 fn acting_for_another_user_needs_each_of_its_conditions() {
     let rule = TrustRule::sample("qa", 1);
     let shared = changed(&genesis(), &Change::Trust(Box::new(rule.clone())));
-    let signed = Secrets::new([7; 32])
-        .key_signer()
-        .issue(&rule, "ann", NOW, None, "20cd");
+    let signed = signer_with(7).issue(&rule, "ann", NOW, None, "20cd");
     let signed = Identity::of_api_key(signed).principal;
     let is_allowed = |principal, user, name: Option<&str>| {
         let on_behalf_of = name.map(Box::from);
@@ -354,55 +353,6 @@ fn each_shape_of_user_in_a_permission_admits_exactly_its_users() {
                     "{user} by {permission:?}"
                 );
             }
-        }
-    }
-}
-
-#[test]
-fn each_shape_of_locks_in_a_permission_covers_exactly_its_locks() {
-    let locks = [
-        "a",
-        "a/b",
-        "a/bc",
-        "ab",
-        "b/a/b",
-        "{env=prod}",
-        "{env=prod, team=qa}",
-        "{env=test, team=qa}",
-        "{_queue=mail, env=prod}",
-    ];
-    for (pattern, covered) in [
-        ("*", &locks[..]),
-        ("a/*", &locks[1..3]),
-        ("a/b", &locks[1..2]),
-        ("{env=prod}", &locks[5..6]),
-        ("{env=prod, *}", &locks[5..7]),
-        ("{env=prod, team=qa, *}", &locks[6..7]),
-        ("{_queue=mail, *}", &locks[8..]),
-    ] {
-        let rights = with_rules(&[rule(
-            "ci",
-            Verb::Lock,
-            parse_pattern(pattern).unwrap(),
-            Some(1),
-        )]);
-        for lock in locks {
-            let key = Key::from_text(lock).unwrap();
-            let covers = |user, verb, zone| {
-                rights
-                    .permitted_locks(user, verb, Some(ZoneId::new(zone)))
-                    .contains(key.as_bytes())
-            };
-            assert_eq!(
-                covers("ci", Verb::Lock, 1),
-                covered.contains(&lock),
-                "{lock} by {pattern}"
-            );
-            assert!(
-                !covers("cd", Verb::Lock, 1)
-                    && !covers("ci", Verb::Force, 1)
-                    && !covers("ci", Verb::Lock, 0)
-            );
         }
     }
 }
