@@ -7,7 +7,6 @@ mod command_decoding;
 mod config_changes;
 mod convert;
 mod dry_runs;
-mod event_history;
 mod forced_releases;
 pub mod history;
 mod levels;

@@ -1,6 +1,7 @@
 //! What the history on disk must say. It follows from the commands and answers in the log, and uses no
 //! record of a machine.
 
+mod event_pages;
 mod intervals;
 mod past_closures;
 pub(super) mod past_holders;

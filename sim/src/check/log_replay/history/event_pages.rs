@@ -1,7 +1,7 @@
 //! The event history that servers report: it tells what happened, without gaps.
 
-use super::LogReplay;
 use crate::check::Violations;
+use crate::check::log_replay::LogReplay;
 use crate::workload::ZONE;
 use tenure_core::config::PermittedLocks;
 use tenure_core::query::{EventId, EventPage, EventQuery, LockEvent, list_lock_events};
