@@ -146,6 +146,21 @@ class Runtimes(WithClient):
 
         asyncio.run(main())
 
+    def test_a_queued_task_gets_its_turn_in_the_next_round_of_the_loop(self) -> None:
+        async def main() -> None:
+            async with tenure.AsyncClient() as client:
+                await client.leader(self.name)
+                turns = client._servers.turns(client._loops.current(), is_renewal=False)
+                taken = occupy(turns)
+                queued = [asyncio.create_task(client.leader(self.name)) for _ in range(2)]
+                await asyncio.sleep(0)
+                turns.end(taken.pop())
+                await asyncio.sleep(0)
+                self.assertFalse(turns._others, "the first has passed the turn on")
+                await asyncio.gather(*queued)
+
+        asyncio.run(main())
+
     def test_long_polls_keep_no_turn(self) -> None:
         path = f"locks/{self.name}?wait=1m&mode=shared"
         self.enterContext(mock.patch("tenure._cluster.turns.TURNS", 1))

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import contextvars
 import math
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable
 from typing import Any
 
 from .._cluster.servers import Servers
@@ -39,14 +39,23 @@ class _Signal:
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self.future: asyncio.Future[None] = loop.create_future()
+        # It is called one round of the event loop before the callbacks of the future.
+        self.on_outcome: Callable[[], None] | None = None
 
     def set(self) -> None:
+        with contextlib.suppress(RuntimeError):  # this thread has no loop
+            # If passing on a turn took several rounds, a busy client's queue would never empty.
+            if (task := asyncio.current_task()) and task.get_loop() is self._loop:
+                self._set_in_loop()
+                return
         with contextlib.suppress(RuntimeError):  # the loop is closed
             self._loop.call_soon_threadsafe(self._set_in_loop)
 
     def _set_in_loop(self) -> None:
         if not self.future.done():
             self.future.set_result(None)
+            if self.on_outcome:
+                self.on_outcome()
 
 
 class Loop:
@@ -104,8 +113,9 @@ class Loop:
         if not isinstance(step, Send):
             exchange = step.exchange if isinstance(step, Receive) else None
             task = exchange.task if exchange else None
-            woken = step.signal.future if isinstance(step, Sleep) and step.signal else None
-            await self._first_of([*filter(None, (task, woken, closing))], step.seconds, exchange)
+            signal = step.signal if isinstance(step, Sleep) else None
+            futures = filter(None, (task, signal and signal.future, closing))
+            await self._first_of([*futures], step.seconds, exchange or signal)
         if closing and closing.done():
             raise Cancelled
         if isinstance(step, Send):
@@ -119,9 +129,12 @@ class Loop:
         return outcome
 
     async def _first_of(
-        self, futures: list[asyncio.Future[Any]], seconds: float, exchange: Exchange | None = None
+        self,
+        futures: list[asyncio.Future[Any]],
+        seconds: float,
+        source: Exchange | _Signal | None = None,
     ) -> None:
-        """Like `asyncio.wait`, which costs more, and learns later of an exchange's outcome."""
+        """Like `asyncio.wait`, which costs more, and learns later of the outcome of `source`."""
         woken = self.loop.create_future()
 
         def wake(_: object = None) -> None:
@@ -131,8 +144,8 @@ class Loop:
         timer = self.loop.call_later(max(seconds, 0), wake)
         for future in futures:
             future.add_done_callback(wake)
-        if exchange:
-            exchange.on_outcome = wake
+        if source:
+            source.on_outcome = wake
         try:
             await woken
         finally:
