@@ -276,6 +276,30 @@ fn a_reader_waits_instead_of_getting_a_device_that_its_owner_shares() {
 }
 
 #[test]
+fn a_reader_gets_a_shared_device_that_its_owner_gives_away() {
+    let ways: [fn(Fence) -> Operation; 3] = [
+        |fence| release("d/1", fence),
+        |fence| handover::adopt("d/1", fence),
+        |fence| handover::release_at_least("d/1", fence, 500),
+    ];
+    for give_away in ways {
+        let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+        let reader = |name, owner: &'static str| {
+            changed(any_phones(&[name], 1), |claim| {
+                claim.parts = parts(&[(name, Shared)]);
+                claim.owner = Some(owner.into());
+            })
+        };
+        world.granted(NONE, reader("d/1", "ann"));
+        let fence = world.granted(NONE, reader("d/1", "bob")).fence;
+        world.take_for_a_month("d/2");
+        let ticket = world.queued(NONE, reader("d/2", "bob")).0;
+        let events = world.settle_after(give_away(fence));
+        assert!(events.contains(&Event::Offered { ticket }), "{events:?}");
+    }
+}
+
+#[test]
 fn a_reader_that_lacks_devices_waits_for_one_that_its_owner_gives_away() {
     let ways: [fn(Fence, TicketId) -> Operation; 3] = [
         |fence, _| handover::adopt("d/1", fence),

@@ -79,21 +79,20 @@ impl Machine {
             && !self.is_lock_excluded(ticket, &device.key)
     }
 
-    /// A claim skips the devices that its owner holds. If it is set aside for lack of others, it must find them
-    /// again even if they stay taken, as after an adoption, a transfer or in a lock delay.
+    /// A shared claim skips the devices that its owner holds. It must find them again even if they stay taken, as
+    /// after an adoption, a transfer or in a lock delay.
     pub(in crate::machine) fn on_owner_leaving_grant(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
         if self.level < Level::VERSION_0_6 || grant.owner().is_none() {
             return;
         }
-        let lacks_devices = self.first_pool_claims(grant.zone).any(|first| {
-            let ticket = self.tickets.at(first);
-            ticket.is_blocked_by_taint()
-                && ticket
-                    .pool_class()
-                    .is_some_and(|class| *class.owner == *grant.owner_name())
-        });
-        if lacks_devices {
+        let is_of_owner = |class: &PoolClass| *class.owner == *grant.owner_name();
+        let has_skipped = self
+            .tickets
+            .classes()
+            .in_zone(grant.zone)
+            .any(|(class, _)| is_of_owner(class));
+        if has_skipped {
             self.tickets.request_sweep(grant.zone);
         }
     }
