@@ -248,6 +248,7 @@ fn different_people_get_different_names() {
             json!({"email": 7, "email_verified": true}),
             json!({"email": "a", "email_verified": false}),
             json!({"email": "a"}),
+            json!({"email": "a", "email_verified": true, "sub": null}),
         ] {
             assert!(names(&world, changes).await.is_empty());
         }

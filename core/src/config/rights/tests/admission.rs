@@ -267,6 +267,13 @@ fn the_signature_covers_each_part_that_a_client_could_take_from_another_key() {
 }
 
 #[test]
+fn a_signed_key_with_another_name_is_no_signed_key() {
+    let key = signer_with(7).issue(&TrustRule::sample("qa", 1), "ann", NOW, None, "20cd");
+    assert!(SignedKey::parse(&key).is_some());
+    assert_eq!(SignedKey::parse(&key.replace("616e6e_", "626f62_")), None);
+}
+
+#[test]
 fn acting_for_another_user_needs_each_of_its_conditions() {
     let rule = TrustRule::sample("qa", 1);
     let shared = changed(&genesis(), &Change::Trust(Box::new(rule.clone())));
