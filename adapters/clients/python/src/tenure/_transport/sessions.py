@@ -74,6 +74,7 @@ class Sessions:
         """Starts a request."""
         if (idle := self._take_idle(send)) and send.on_connected:
             send.on_connected()  # in the next round of the loop, others would already queue
+            send.on_connected = None
         return Exchange(lambda: self._exchange(send, idle))
 
     async def close(self) -> None:
