@@ -78,7 +78,10 @@ impl Plan {
         }
         let latest = Level::LATEST.get();
         let first_level = Level::FIRST.get() + rand.below(u64::from(latest) - 1) as u16;
-        let held_level = first_level + rand.below(u64::from(latest - first_level)) as u16;
+        let mut held_level = first_level + rand.below(u64::from(latest - first_level)) as u16;
+        if plan.users > 0 {
+            held_level = held_level.max(Level::IN_TIME.get()); // level 1 has no users
+        }
         let mut knobs = UpgradeKnobs {
             first_level,
             upgrades: Vec::new(),
