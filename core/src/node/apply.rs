@@ -253,6 +253,11 @@ impl Node {
         if answer == Answer::Refused(Refusal::Outdated) {
             return self.repropose_late_command(tag, waiting);
         }
+        // A server that has applied no entry proposes without a deadline. A paused zone accepts such a
+        // release, but its copy may lack it.
+        if matches!(answer, Answer::Released { .. }) && self.is_concealed(caller.zone, slot) {
+            return self.reply_failure(tag, Failure::Unknown);
+        }
         if let Answer::Refused(refusal) = &mut answer {
             let visible = self.visible_locks(&caller.identity, caller.zone);
             self.adapt_refusal(refusal, caller.zone, &visible);
