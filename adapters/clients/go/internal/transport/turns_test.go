@@ -39,6 +39,9 @@ func (c *client) enqueue(ctx context.Context, r *Request) <-chan error {
 func TestRenewalsAndReleasesPassNewRequests(t *testing.T) {
 	m := NewMock(t, served)
 	client := clientOf(t, time.Minute, m)
+	// Without spare files a request keeps its turn until the answer, so none overtakes it on the way.
+	openAttempts.Add(spareFiles())
+	defer openAttempts.Add(-spareFiles())
 	client.turns.takeAll()
 	claim := client.enqueue(ctx, client.newClaim())
 	release := client.enqueue(ctx, &Request{Method: "DELETE", Path: "/locks/a", Token: "1.0"})

@@ -58,8 +58,14 @@ class TurnsTest {
         transport.send(request(Request.Kind.RENEWAL));
         arrived.clear();
         long turn = Time.now();
-        endOneTurn.run();
-        grant.get();
+        // A request then keeps its turn until the answer, so none overtakes it on the way.
+        List<CompletableFuture<Void>> spare = takeAllSpareFiles();
+        try {
+            endOneTurn.run();
+            grant.get();
+        } finally {
+            spare.forEach(transport.turns(claim)::leave);
+        }
         assertEquals(List.of("200 /v1/RELEASE", "200 /v1/CLAIM"), arrived);
         assertTrue(claim.key().created() >= turn);
     }
@@ -67,8 +73,7 @@ class TurnsTest {
     @Test
     void withoutASpareFileAClaimWaitsOnlyBriefly() throws Exception {
         endOneTurn.run();
-        List<CompletableFuture<Void>> spare =
-            Stream.generate(CompletableFuture<Void>::new).takeWhile(Turns::tryTakeSpareFile).toList();
+        List<CompletableFuture<Void>> spare = takeAllSpareFiles();
         Request claim = request(Request.Kind.CLAIM).withWaitUntil(FOREVER);
         try {
             transport.send(claim);
@@ -101,6 +106,10 @@ class TurnsTest {
 
     private static Request request(Request.Kind kind) {
         return new Request(kind, "POST", Target.withoutName("/" + kind));
+    }
+
+    private static List<CompletableFuture<Void>> takeAllSpareFiles() {
+        return Stream.generate(CompletableFuture<Void>::new).takeWhile(Turns::tryTakeSpareFile).toList();
     }
 
     private Runnable takeAllTurns(Request.Kind kind) {
