@@ -84,11 +84,21 @@ async fn scenario(disk: DiskKind) -> Outcome {
     )
     .await;
 
+    let marks = marks::of_this_run();
+    assert!(shared.recorder().grants > 20, "too few grants to check");
+    assert!(
+        shared.recorder().static_grants.len() > 5,
+        "too few static locks to check"
+    );
+    assert!(
+        marks.get(&Mark::GrantOverHttp) > Some(&5),
+        "too few grants over HTTP to check"
+    );
     let trace = shared.recorder().trace;
     Outcome {
         messages: NetSim::current().stat().msg_count,
         trace,
-        marks: marks::of_this_run(),
+        marks,
     }
 }
 
