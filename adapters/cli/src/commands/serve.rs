@@ -8,7 +8,7 @@ use crate::output::server_log;
 use crate::output::text::join_with;
 use crate::system;
 use rustix::time::{ClockId, clock_gettime};
-use std::io::Write as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -498,6 +498,9 @@ pub(crate) fn curl_example_line(http: &str) -> String {
 /// Prints without buffering. The server keeps running if the reader is gone.
 pub(crate) fn print_unbuffered(text: &str) {
     let mut out = std::io::stdout().lock();
+    if out.is_terminal() {
+        stderr_writer::erase_progress_and_flush(); // or the text would continue a line of progress
+    }
     let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
     if written.is_err() {
         tracing::debug!("standard output is closed");

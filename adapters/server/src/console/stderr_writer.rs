@@ -54,6 +54,14 @@ pub fn flush() {
     }
 }
 
+/// Makes room for standard output on the same terminal, which would overtake the queue.
+pub fn erase_progress_and_flush() {
+    if SHOWS_PROGRESS.load(Ordering::Relaxed) {
+        StderrWriter.show_progress("");
+    }
+    flush();
+}
+
 /// Waits until all lines are written, however long that takes. Later lines are written directly.
 pub fn stop_queueing() {
     if let Some(messages) = MESSAGES.get() {
