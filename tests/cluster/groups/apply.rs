@@ -366,6 +366,10 @@ fn zones_and_limits_in_use_go_only_by_name() {
             .1
             .contains("--remove-limit shop/per-repo")
     );
+    // A name that only begins like that of a limit permits nothing.
+    for name in ["shop/per", "shop/per-repo-eu"] {
+        cluster.apply(&bare, &format!("--prune --remove-limit {name}"));
+    }
     let kept = cluster.export();
     assert!(
         kept.contains("per-repo/web") && !kept.contains("calls"),

@@ -181,3 +181,6 @@ pub(super) async fn wait_until_replaced(file: &mut Option<CredentialFile>) {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

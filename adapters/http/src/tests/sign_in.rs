@@ -142,6 +142,37 @@ fn a_job_gets_a_key_for_each_user_that_trusts_it_and_locks_under_its_own_name() 
 }
 
 #[test]
+fn a_condition_matches_each_type_of_value_alone_and_in_a_list() {
+    test(async {
+        let world = World::real().await;
+        for (user, value) in [
+            ("text", json!("web")),
+            ("number", json!(42)),
+            ("flag", json!(true)),
+        ] {
+            let text = value.to_string().replace('"', "");
+            let rule = format!("issuer={ISSUER}&audience=locks&claims=team={text}&name_claim=sub");
+            world
+                .post(&format!("/v1/users/{user}/trust-rules?{rule}"))
+                .await
+                .str("id");
+            for team in [json!(value), json!([7, value, "other"])] {
+                assert_eq!(
+                    names(&world, json!({"team": team})).await,
+                    [format!("{user}+acme/web")]
+                );
+            }
+            for team in [json!([[value]]), json!({"name": value})] {
+                assert!(
+                    names(&world, json!({"team": team})).await.is_empty(),
+                    "{team}"
+                );
+            }
+        }
+    });
+}
+
+#[test]
 fn a_waiting_booking_ends_with_its_own_trust_rule() {
     test(async {
         let world = World::real().await;

@@ -214,6 +214,39 @@ fn a_booking_ends_only_with_its_rule_and_another_claim_also_with_its_key() {
 }
 
 #[test]
+fn each_request_that_stays_open_ends_with_its_key() {
+    let watch = |what| {
+        ClientRequest::Watch(Watch {
+            what,
+            wait_ms: 30_000,
+        })
+    };
+    for kind in 0..3 {
+        let (mut world, key) = signed_in("lock");
+        granted(&mut world, "", acquire(LOCK, 0));
+        let Reply::Decided {
+            answer: Answer::Queued { ticket, position },
+            ..
+        } = request_as(&mut world, "", acquire(LOCK, 60_000))
+        else {
+            panic!("the lock is held");
+        };
+        let request = match kind {
+            0 => acquire(LOCK, 60_000),
+            1 => watch(WatchTarget::Locks(event_query(LOCK))),
+            _ => watch(WatchTarget::Position { ticket, position }),
+        };
+        let tag = submit_as(&mut world, Identity::of_api_key(key), request);
+        assert_eq!(last_failure(&world, tag), None);
+        set_clock(&mut world, 10);
+        assert!(
+            matches!(last_failure(&world, tag), Some(Failure::Unauthenticated(_))),
+            "{kind}"
+        );
+    }
+}
+
+#[test]
 fn all_keys_of_a_person_have_one_account() {
     let account = |name, at| {
         let key = Secrets::new(TOKEN_KEY).key_signer().issue(
