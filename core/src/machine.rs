@@ -84,6 +84,7 @@ pub(crate) use lock::claim_locks::ClaimRef;
 pub use lock::metadata::MetadataView;
 pub use lock::taints::TaintedPrefix;
 pub use snapshot::from_backup::{RestoreClockError, RestoreTimes};
+pub(crate) use store::Devices;
 pub use store::PrefixUsage;
 pub(crate) use view::StoredLock;
 pub use view::contended::ContendedLock;
@@ -452,6 +453,7 @@ impl Machine {
         }
         self.stamp = clock;
         self.run_work_before_commands(slot, later.len(), events);
+        self.serve_marked_locks(false, events); // the devices whose long leases were renewed
         for (origin, header) in later.drain(..) {
             let command_id = header.command_id;
             let answer = match header.decode() {

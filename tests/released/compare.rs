@@ -75,7 +75,7 @@ fn is_moved_by_time(location: &str, name: &str, old: &Value, new: &Value) -> boo
     let passed = match name {
         "held_ms" | "waiting_ms" | "age_ms" | "oldest_ms" => new - old,
         "remaining_ms" | "lock_delay_remaining_ms" | "revoked_ms" => old - new,
-        "wait_remaining_ms" | "earliest_start_ms" => old - new,
+        "wait_remaining_ms" | "earliest_start_ms" | "expected_end_ms" => old - new,
         _ => return false,
     };
     assert!(

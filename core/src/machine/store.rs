@@ -63,6 +63,7 @@ pub(super) mod records;
 mod request_outcomes;
 mod sessions;
 mod tickets;
+mod unqueued_claims;
 mod users;
 pub(super) mod wait_queue_order;
 pub(super) mod wait_queue_tree;
@@ -79,6 +80,7 @@ pub(super) use items::{
 };
 pub(super) use limits::LimitStore;
 pub(super) use locks::Locks;
+pub(crate) use metadata::Devices;
 pub(super) use metadata::Metadata;
 pub use metadata::PrefixUsage;
 pub(super) use request_outcomes::RequestOutcomes;

@@ -8,8 +8,9 @@ use super::store::wait_queue_tree;
 use super::{HolderSearches, Machine, PrefixUsage, len_to_u64};
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
-use crate::base::limits::{HOLDERS_SHOWN_MAX, WAITERS_SHOWN_MAX};
+use crate::base::limits::{HOLDERS_SHOWN_MAX, LONG_LEASE_MS, WAITERS_SHOWN_MAX};
 use crate::base::time::ClusterTime;
+use crate::machine::store::Devices;
 use crate::protocol::answer::Blocker;
 use crate::protocol::command::{CommandId, Mode};
 use crate::protocol::key::{Key, has_reserved_pairs};
@@ -83,6 +84,28 @@ pub struct HolderView {
     pub others: Vec<Key>,
 }
 
+impl LockView {
+    /// Whether the lock has no holder, and yet a new claim would not get it because others wait.
+    pub fn is_kept(&self) -> bool {
+        let has_taints = self.tainted_prefix.is_some()
+            || self.card.as_ref().is_some_and(|it| !it.taints.is_empty());
+        let are_set_aside = !has_taints && self.waiters.first().is_some_and(|it| it.is_tainted);
+        self.holders.is_empty() && self.delays.is_empty() && self.waiting > 0 && !are_set_aside
+    }
+}
+
+impl HolderView {
+    /// The time until people can expect the lock back: the end of a booking, a long lease or a revocation. The
+    /// lease of a job tells nothing, since the job renews it.
+    pub fn expected_end_ms(&self) -> Option<u64> {
+        let is_booked = |left: &u64| !self.owner.is_empty() || *left > LONG_LEASE_MS.into();
+        let booked = self
+            .remaining_ms
+            .filter(|it| self.session.is_none() && is_booked(it));
+        booked.into_iter().chain(self.revoked_ms).min()
+    }
+}
+
 /// How much a zone uses of what quotas limit.
 #[derive(Clone, Debug, Default, Eq, PartialEq)]
 pub struct ZoneUsage {
@@ -115,7 +138,7 @@ pub struct WaiterView {
     pub is_tainted: bool,
 }
 
-/// Who has made a waiting claim. [`WaiterView`] is part of the client's API, and cannot gain fields.
+/// Who has made a waiting claim, and where it stands. [`WaiterView`] is part of the client's API, and cannot gain fields.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub struct WaiterNames {
     /// The claim's ticket.
@@ -124,6 +147,8 @@ pub struct WaiterNames {
     pub user: Bytes,
     /// Empty if the claim has no owner.
     pub owner: Bytes,
+    /// Its position, as its client is told. `None` if that is its position in this queue.
+    pub position: Option<u64>,
 }
 
 /// A claim that still waits.
@@ -280,17 +305,18 @@ impl Machine {
 
     /// The locks of a zone that are held or waited for, or have data or a gate, in the order of keys.
     /// This includes locks whose holders have expired but have not been removed yet. With
-    /// `only_devices` it visits only those with labels, which are usually far fewer.
+    /// `devices` it visits only those with labels, which are usually far fewer.
     pub(crate) fn stored_locks_from<'a>(
         &'a self,
         zone: ZoneId,
         from: Bound<&[u8]>,
-        only_devices: bool,
+        devices: Option<Devices>,
     ) -> impl Iterator<Item = StoredLock<'a>> + use<'a> {
+        let only_devices = devices.is_some();
         let locks = self.locks.iter_from(zone, from).map(|(_, lock)| lock);
         let mut locks = locks.take_while(move |_| !only_devices).peekable();
         let all = (!only_devices).then(|| self.metadata.iter_from(zone, from).map(|(_, it)| it));
-        let devices = only_devices.then(|| self.metadata.devices_from(zone, from));
+        let devices = devices.map(|which| self.metadata.devices_from(which, zone, from));
         let records = all
             .into_iter()
             .flatten()
@@ -320,8 +346,20 @@ impl Machine {
     }
 
     /// The lock with labels that a random number selects.
-    pub(crate) fn sample_device(&self, zone: ZoneId, random: u64) -> Option<StoredLock<'_>> {
-        self.stored_lock(zone, &self.metadata.sample_device(zone, random)?.key)
+    pub(crate) fn sample_device(
+        &self,
+        which: Devices,
+        zone: ZoneId,
+        prefix: &[u8],
+        random: u64,
+    ) -> Option<StoredLock<'_>> {
+        self.stored_lock(
+            zone,
+            &self
+                .metadata
+                .sample_device(which, zone, prefix, random)?
+                .key,
+        )
     }
 
     /// A lock that [`Self::stored_locks_from`] visits.
@@ -420,12 +458,15 @@ impl Machine {
     }
 
     fn names_of_waiter(&self, ticket: &Ticket) -> WaiterNames {
+        let has_other_queues =
+            self.has_pool_claims(ticket.zone) || self.claimed_locks(ticket).nth(1).is_some();
         WaiterNames {
             ticket: ticket.id,
             user: Bytes::copy_from_slice(self.waiter_user_name(ticket)),
             owner: ticket
                 .options()
                 .map_or_else(Bytes::new, |it| Bytes::copy_from_slice(&it.owner)),
+            position: has_other_queues.then(|| self.reported_position(ticket)),
         }
     }
 
@@ -451,6 +492,16 @@ impl Machine {
         view.delays = collect_few(delays);
         view.waiters = collect_few(waiters);
         view.waiting = self.wait_queue_len(lock).into();
+        // A claim for a pool that is set aside does not wait for a free device, and any other claim gets that.
+        let lacks_devices = |(ticket, _): (&Ticket, _)| self.lacks_other_devices(ticket);
+        if self.has_pool_claims(lock.zone)
+            && lock.holders.is_none()
+            && !view.waiters.is_empty()
+            && self.shown_waiters(lock).all(lacks_devices)
+        {
+            view.waiters.clear();
+            view.waiting = 0;
+        }
     }
 }
 

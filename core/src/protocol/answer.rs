@@ -478,7 +478,7 @@ pub enum Table {
     QueueBytes,
     /// Bytes of the items of all work queues.
     ItemBytes,
-    /// Different requests with which workers wait.
+    /// Different requests with which workers, or claims for pools, wait.
     Selectors,
     /// Prefixes with taints.
     TaintedPrefixes,
@@ -545,7 +545,9 @@ impl core::fmt::Display for Table {
             Self::QueueItems => "items in this queue",
             Self::QueueBytes => "bytes in this queue",
             Self::ItemBytes => "bytes in its queues",
-            Self::Selectors => "different selectors of waiting workers",
+            Self::Selectors => {
+                "different selectors of waiting workers or of waiting claims for pools"
+            }
             Self::TaintedPrefixes => "prefixes with taints",
             Self::Tags => "labels or taints on this lock",
         })

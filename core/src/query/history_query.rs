@@ -333,7 +333,7 @@ impl QueryReader<'_> {
         let is_single = matches!(scope, Scope::Lock(_));
         let locks = self
             .machine
-            .stored_locks_from(self.zone, Included(&from), false);
+            .stored_locks_from(self.zone, Included(&from), None);
         let keys = locks.map(|lock| lock.key());
         for key in keys.take_while(|key| *key == first || !is_single && key.starts_with(first)) {
             if search.found.holds.len() >= LIVE_HOLDS_MAX {

@@ -9,7 +9,7 @@ use super::{
 use crate::base::hash::hash64_seeded;
 use crate::base::ids::Fence;
 use crate::base::limits::{HOLDERS_SHOWN_MAX, PAGE_MAX};
-use crate::machine::{HeldBy, HolderSearches, ReadBudget, StoredLock};
+use crate::machine::{Devices, HeldBy, HolderSearches, ReadBudget, StoredLock};
 use crate::protocol::key::Key;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -143,9 +143,11 @@ impl<'a> RowSource for LockRows<'a> {
         let after = after.filter(|after| *after >= prefix);
         let from = after.map_or(Included(prefix), Excluded);
         let only_devices = selects_only_devices(listing.labels.as_ref());
-        let locks = reader
-            .machine
-            .stored_locks_from(reader.zone, from, only_devices);
+        let locks = reader.machine.stored_locks_from(
+            reader.zone,
+            from,
+            only_devices.then_some(Devices::All),
+        );
         locks.take_while(move |lock| lock.key().starts_with(prefix))
     }
 

@@ -1,8 +1,9 @@
 //! Chooses the locks of a pool that a claim names, since a claim has room for only 64.
 //!
 //! Free locks come first, then taken and tainted ones, which may become free while the claim waits.
-//! The search ends when it has enough free ones, so its cost grows with the taken locks that it passes,
-//! and not with the pool. It begins at a random lock, or simultaneous claims would all name the same.
+//! The search ends when it has enough, and looks for free devices only among the untaken ones. So its cost grows
+//! with the locks of other pools that it passes, and not with its own. It begins at a random lock, or simultaneous
+//! claims would all name the same.
 
 use super::lock_view::bare_lock_view;
 use super::{
@@ -13,7 +14,7 @@ use crate::base::hash::hash64_seeded;
 use crate::base::ids::{Fence, Version};
 use crate::base::limits::CLAIM_KEYS_MAX;
 use crate::config::PermittedLocks;
-use crate::machine::{ReadBudget, StoredLock};
+use crate::machine::{Devices, ReadBudget, StoredLock};
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::fitting_keys;
 use crate::protocol::tags::Tags;
@@ -21,6 +22,7 @@ use alloc::borrow::ToOwned as _;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::mem::take;
 use core::ops::Bound::{Excluded, Included};
 use core::task::{Poll, ready};
 
@@ -84,6 +86,8 @@ enum Stage {
 #[derive(Debug, Default)]
 pub(super) struct PoolScan {
     stage: Stage,
+    /// Whether the stages are repeated for taken devices, since too few were free.
+    seeks_taken: bool,
     /// The last key that the stage has visited.
     visited: Option<Vec<u8>>,
     rotation_end: Option<Vec<u8>>,
@@ -132,35 +136,63 @@ impl QueryReader<'_> {
             scan.head_end.clone_from(&scan.visited);
             scan.stage = Stage::ChooseStart;
         }
-        if scan.stage == Stage::ChooseStart {
-            scan.start = ready!(pool.choose_start(scan, budget)).max(scan.head_end.clone());
-            scan.visited.clone_from(&scan.start);
-            scan.stage = Stage::AfterStart;
+        ready!(pool.collect_from_random_start(scan, budget));
+        if pool.only_devices && !scan.seeks_taken && scan.free_count < CLAIM_KEYS_MAX {
+            *scan = PoolScan {
+                stage: Stage::ChooseStart,
+                seeks_taken: true,
+                best: take(&mut scan.best),
+                ..PoolScan::default()
+            };
+            ready!(pool.collect_from_random_start(scan, budget));
         }
-        if scan.stage == Stage::AfterStart {
-            ready!(pool.collect_until_free(scan, CLAIM_KEYS_MAX, budget));
-            scan.visited = scan.head_end.take();
-            scan.stage = Stage::BeforeStart;
-        }
-        ready!(pool.collect_until_free(scan, CLAIM_KEYS_MAX, budget));
         Poll::Ready(pool.build_page(&scan.best, budget))
     }
 }
 
 impl PoolReader<'_> {
+    fn collect_from_random_start(&self, scan: &mut PoolScan, budget: &mut ReadBudget) -> Poll<()> {
+        if scan.stage == Stage::ChooseStart {
+            scan.start = ready!(self.choose_start(scan, budget)).max(scan.head_end.clone());
+            scan.visited.clone_from(&scan.start);
+            scan.stage = Stage::AfterStart;
+        }
+        if scan.stage == Stage::AfterStart {
+            ready!(self.collect_until_free(scan, CLAIM_KEYS_MAX, budget));
+            scan.visited = scan.head_end.take();
+            scan.stage = Stage::BeforeStart;
+        }
+        self.collect_until_free(scan, CLAIM_KEYS_MAX, budget)
+    }
+
+    fn searched_devices(&self, scan: &PoolScan) -> Option<Devices> {
+        let which = if scan.seeks_taken {
+            Devices::All
+        } else {
+            Devices::Untaken
+        };
+        self.only_devices.then_some(which)
+    }
+
     fn choose_start(&self, scan: &mut PoolScan, budget: &mut ReadBudget) -> Poll<Option<Vec<u8>>> {
         while scan.sample_count < SAMPLES_MAX {
             scan.sample_count += 1;
             budget.charge_record();
             let random = hash64_seeded(self.search.seed, &scan.sample_count.to_le_bytes());
             let QueryReader { machine, zone, .. } = self.reader;
-            let sample = match self.only_devices {
-                true => machine.sample_device(zone, random),
-                false => machine.sample_stored_lock(zone, random),
+            let sample = match self.searched_devices(scan) {
+                Some(which) => machine.sample_device(which, zone, &self.search.prefix, random),
+                None => machine.sample_stored_lock(zone, random),
             };
-            // After a long run of taken locks, most searches would find the same free ones.
+            // After a long run of other locks, most searches would find the same ones.
+            let wanted = if scan.seeks_taken {
+                Rank::Taken
+            } else {
+                Rank::Free
+            };
+            let is_worth_ranking = |it: &StoredLock<'_>| scan.seeks_taken || it.is_idle();
             if let Some(lock) =
-                sample.filter(|it| it.is_idle() && self.rank(it, budget) == Some(Rank::Free))
+                sample.filter(|it| is_worth_ranking(it) && self.rank(it, budget) == Some(wanted))
             {
                 return Poll::Ready(Some(lock.key().to_vec()));
             }
@@ -178,14 +210,14 @@ impl PoolReader<'_> {
     ) -> Poll<()> {
         let prefix: &[u8] = &self.search.prefix;
         let from = scan.visited.as_deref().map_or(Included(prefix), Excluded);
-        for lock in self
-            .reader
-            .machine
-            .stored_locks_from(self.reader.zone, from, self.only_devices)
-        {
+        for lock in self.reader.machine.stored_locks_from(
+            self.reader.zone,
+            from,
+            self.searched_devices(scan),
+        ) {
             let has_wrapped =
                 scan.stage == Stage::BeforeStart && Some(lock.key()) > scan.start.as_deref();
-            if scan.free_count >= wanted || has_wrapped || !lock.key().starts_with(prefix) {
+            if scan.has_enough(wanted) || has_wrapped || !lock.key().starts_with(prefix) {
                 break;
             }
             budget.charge_record();
@@ -269,7 +301,18 @@ impl PoolReader<'_> {
 }
 
 impl PoolScan {
+    fn has_enough(&self, wanted: usize) -> bool {
+        let is_usable = |worst: &Candidate| worst.rank <= Rank::Taken;
+        self.free_count >= wanted
+            || self.seeks_taken
+                && self.best.len() == wanted
+                && self.best.last().is_some_and(is_usable)
+    }
+
     fn add(&mut self, mut rank: Rank, key: &[u8], seed: u64) {
+        if self.seeks_taken && self.best.iter().any(|it| it.key.as_bytes() == key) {
+            return;
+        }
         let mut order = hash64_seeded(seed, key);
         self.free_count += usize::from(rank == Rank::Free);
         if rank == Rank::Free && matches!(self.stage, Stage::Rotation | Stage::Head) {

@@ -4,7 +4,7 @@ use super::row_source::{PageRequest, RowSource, SortKey};
 use super::{QueryProgress, QueryReader, Selector, SessionView};
 use crate::base::ids::{Fence, SessionId};
 use crate::base::limits::PAGE_MAX;
-use crate::machine::{ClaimRef, ReadBudget};
+use crate::machine::ReadBudget;
 use crate::protocol::session_name;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -142,10 +142,8 @@ impl<'a> RowSource for SessionRows<'a> {
         let mut view = machine.session_view(zone, *id, self.reader.now)?;
         let is_seen = |key: &[u8]| self.reader.visible.contains(key);
         view.locks.retain(|key| is_seen(key.as_bytes()));
-        view.tickets.retain(|ticket| {
-            let hidden = machine.find_unmatched_lock(zone, ClaimRef::Ticket(*ticket), is_seen);
-            hidden.is_none()
-        });
+        view.tickets
+            .retain(|it| !machine.names_hidden_lock(zone, *it, self.reader.visible));
         Some(view)
     }
 

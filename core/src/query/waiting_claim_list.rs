@@ -24,6 +24,8 @@ pub struct TicketQuery {
     pub prefix: Bytes,
     /// Only claims for a lock that this selector matches.
     pub selector: Option<Selector>,
+    /// Only the waiting bookings of this owner.
+    pub booked_by: Option<String>,
     /// Only claims after this one.
     pub after: TicketId,
     /// The most claims on the page.
@@ -98,6 +100,15 @@ impl<'a> RowSource for TicketRows<'a> {
 
     fn is_selected(&mut self, id: &TicketId, budget: &mut ReadBudget) -> Poll<bool> {
         let reader = self.reader;
+        let booked_by = reader.machine.booking_owner(reader.zone, *id);
+        if self
+            .query
+            .booked_by
+            .as_ref()
+            .is_some_and(|it| booked_by != Some(it.as_bytes()))
+        {
+            return Poll::Ready(false);
+        }
         let selector = self.query.selector.as_ref();
         let keys = reader.machine.lock_keys_of_ticket(reader.zone, *id);
         let mut is_selected = false;
@@ -106,7 +117,7 @@ impl<'a> RowSource for TicketRows<'a> {
             if reader.is_lock_visible(key, budget) {
                 is_selected =
                     is_selected || matches_prefix_and_selector(key, &self.query.prefix, selector);
-            } else if !reader.machine.is_waiting_booking(reader.zone, *id) {
+            } else if booked_by.is_none() {
                 return Poll::Ready(false);
             }
         }

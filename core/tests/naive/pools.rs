@@ -176,12 +176,7 @@ impl Run {
     }
 
     fn retry(&mut self, ticket: TicketId) {
-        let claim = self
-            .lab
-            .claims
-            .iter()
-            .find(|claim| claim.ticket == ticket)
-            .unwrap();
+        let claim = self.lab.claim(ticket);
         if claim.is_surely_permitted(&self.lab.settings)
             && self.lab.settings.authenticates(claim.user)
         {
@@ -408,12 +403,7 @@ impl Run {
     }
 
     fn check_reason_of_end(&mut self, ticket: TicketId, answer: &Answer, input: &Input) {
-        let claim = self
-            .lab
-            .claims
-            .iter()
-            .find(|claim| claim.ticket == ticket)
-            .unwrap();
+        let claim = self.lab.claim(ticket);
         let is_cancelled = input
             .commands
             .iter()
@@ -495,7 +485,11 @@ impl Run {
             let lease = Lease {
                 fence: *fence,
                 user: claim.user,
-                since: self.now,
+                since: if self.machine.level() >= Level::VERSION_0_6 {
+                    claim.since
+                } else {
+                    self.now
+                },
                 is_long: claim.is_long,
             };
             assert!(self.lab.devices[*device].lease.replace(lease).is_none());

@@ -11,6 +11,7 @@ use super::Violations;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, SessionId, ZoneId};
+use tenure_core::base::limits::LONG_LEASE_MS;
 use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Grant};
@@ -27,6 +28,8 @@ pub struct LiveGrant {
     pub session: Option<SessionId>,
     /// When the grant was made.
     since: ClusterTime,
+    /// The same, but for a long lease from level 7 on, when its claim arrived.
+    arrived: ClusterTime,
     /// When the grant ends, if it has an end of its own.
     deadline: Option<ClusterTime>,
     /// How often the lease was renewed under this fence.
@@ -194,12 +197,28 @@ impl LockChecker {
         })
     }
 
+    /// Notes when the claim of a new grant arrived.
+    pub fn on_granted_after_wait(&mut self, grant: &Grant, arrived: ClusterTime) {
+        let is_long = match grant.life {
+            Lifetime::Lease { ttl_ms } => ttl_ms > LONG_LEASE_MS.into(),
+            Lifetime::Fixed { .. } => true,
+            Lifetime::Static | Lifetime::Session => false,
+        };
+        if let Some(live) = self
+            .live
+            .get_mut(&(grant.zone, grant.fence))
+            .filter(|_| is_long)
+        {
+            live.arrived = arrived;
+        }
+    }
+
     /// Whether an exclusive grant from before `arrived` holds this lock until more than six hours after it.
     pub fn has_long_lease(&self, zone: ZoneId, key: &Key, arrived: ClusterTime) -> bool {
         let horizon = arrived.plus(Duration::from_hours(6));
         self.live.iter().any(|((of, _), live)| {
             *of == zone
-                && live.since < arrived
+                && live.arrived < arrived
                 && live.deadline > Some(horizon)
                 && live
                     .parts
@@ -376,6 +395,7 @@ impl LockChecker {
             parts: grant.parts.clone(),
             session: grant.session,
             since: stamp,
+            arrived: stamp,
             deadline,
             renewals: 0,
             entered: grant.entered,

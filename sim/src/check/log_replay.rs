@@ -701,6 +701,7 @@ impl LogReplay {
                 let old = claim
                     .as_ref()
                     .and_then(|claim| converted_fence(&claim.command));
+                let arrived = claim.as_ref().map(|it| it.arrived);
                 if let Some(claim) = claim {
                     marks.hit_if(claim.wanted_count() > 1, Mark::CountGrantedAfterWait);
                     self.on_request_granted(&claim.command, grant, errors, marks);
@@ -714,6 +715,11 @@ impl LogReplay {
                 match old {
                     Some(old) => self.on_upgraded((old, grant), at_once, beliefs, errors),
                     None => self.on_granted(grant, at_once, beliefs, errors),
+                }
+                if let Some(arrived) =
+                    arrived.filter(|_| old.is_none() && self.machine.level() >= Level::VERSION_0_6)
+                {
+                    self.locks.on_granted_after_wait(grant, arrived);
                 }
             }
             Answer::Refused(refusal) => {

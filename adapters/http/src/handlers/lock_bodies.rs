@@ -166,7 +166,7 @@ documents! {
         lock: String = view.key.to_string(),
         #[schemars(extend("enum" = ["free", "kept", "delayed", "held"]))]
         state: Cow<'static, str> = Cow::from(match (&*view.holders, &*view.delays) {
-            ([], []) if view.waiting > 0 => "kept",
+            _ if view.is_kept() => "kept",
             ([], []) => "free",
             ([], _) => "delayed",
             _ => "held",
@@ -219,6 +219,8 @@ documents! {
         held_ms: u64 = view.held_ms,
         /// The time until the grant expires. null if it never does.
         remaining_ms: Option<u64> = view.remaining_ms,
+        /// The same for a grant that has an `owner`, over six hours left, or a revocation. Absent for a job, which renews its lease.
+        expected_end_ms?: Option<u64> = view.expected_end_ms(),
         /// An operator has revoked the grant, and it ends after this time.
         revoked_ms?: Option<u64> = view.revoked_ms,
         /// How often the session has entered a re-entrant grant.
@@ -241,6 +243,8 @@ documents! {
         user?: Cow<'a, str> = Cow::default(),
         /// The owner that the claim named. It is shown where `user` is.
         owner?: Cow<'a, str> = Cow::default(),
+        /// The claim's `position`, if claims outside this queue may count for it. It is shown where `user` is.
+        claim_position?: Option<u64> = None,
     }
 
     /// The version of the data on a lock after a change.
@@ -341,6 +345,7 @@ pub(crate) fn lock_state_response(view: &LockView, names: &[WaiterNames], slot: 
         if let Some(names) = names.iter().find(|it| it.ticket == waiter.ticket) {
             row.user = utf8_lossy(&names.user);
             row.owner = utf8_lossy(&names.owner);
+            row.claim_position = names.position;
         }
     }
     let response = json_ok_at_slot(slot, &body);

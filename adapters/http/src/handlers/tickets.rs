@@ -27,7 +27,7 @@ use tenure_core::query::{
 use tenure_core::wire::codes;
 
 requests! {
-    Tickets { prefix, selector, limit, cursor, stale }
+    Tickets { prefix, selector, booked_by, limit, cursor, stale }
     /// The position of a claim in its queue.
     PositionParams { stale, wait, position }
     CancelParams { session, seq, done_through }
@@ -88,7 +88,7 @@ documents! {
         /// Its `ttl` or `expires`.
         ttl_ms?: Option<u64> = view.lifetime_ms,
         wait_remaining_ms: u64 = view.wait_remaining_ms,
-        /// The time until a booking begins, if the holders and earlier bookings keep their full time. Absent if unknown.
+        /// The time until a booking begins, if earlier bookings keep their full time. Absent if unknown, as behind a job.
         earliest_start_ms?: Option<u64> = view.earliest_start_ms,
         /// Why all others go first: `too-few-devices` match, `frozen-zone`, or its `count` needs a device with a `long-lease`, which `blocked_by` names.
         set_aside?: Option<&'static str> = view.set_aside.map(|reason| match reason {
@@ -147,6 +147,7 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResul
     let query = Query::Waiting(TicketQuery {
         prefix: prefix.map_or_else(Bytes::new, encode_path_prefix),
         selector: selector_including_reserved(fields.selector.as_ref()),
+        booked_by: fields.booked_by.clone(),
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });

@@ -35,6 +35,10 @@ impl<T> SortedIndex<T> {
         Self { blocks }
     }
 
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.blocks.is_empty()
+    }
+
     /// The position of the first record that is not before the wanted one, or the end.
     pub(crate) fn seek(&self, is_before: impl Fn(Ref<T>) -> bool) -> IndexPosition {
         let Some((_, others)) = self.blocks.split_last() else {

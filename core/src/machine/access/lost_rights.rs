@@ -94,7 +94,8 @@ impl Machine {
             .iter()
             .flat_map(|callers| &callers.other_locks);
         let others = others.map(|part| part.key.as_bytes());
-        let mut locks = self.candidate_lock_keys(ticket).chain(others);
+        let others = others.filter(|key| !self.has_lost_device(ticket, key));
+        let mut locks = self.locks_needing_permission(ticket).chain(others);
         locks.any(|lock| !reach.contains(lock))
     }
 

@@ -10,6 +10,7 @@ use crate::protocol::answer::{Refusal, UserFull};
 use crate::protocol::command::{Acquire, Command, Operation, RetryIdentity};
 use crate::protocol::lock_set::LockSet;
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 use core::num::NonZeroU32;
 
 /// How many locks a user has in a zone, and the limits there.
@@ -90,7 +91,14 @@ impl Machine {
                 .lock_limits()
                 .any(|max| passed.contains(&max.get().into()))
         }) {
-            self.tickets.request_sweep(user.zone);
+            if self.level < Level::VERSION_0_6 {
+                return self.tickets.request_sweep(user.zone);
+            }
+            let classes = self.tickets.classes().in_zone(user.zone);
+            let own = classes.filter(|(class, _)| class.user == user.name);
+            for at in Vec::from_iter(own.filter_map(|(_, members)| members.first())) {
+                self.tickets.request_sweep_for(at);
+            }
         }
     }
 

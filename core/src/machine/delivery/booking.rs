@@ -80,8 +80,12 @@ impl Ticket {
 }
 
 impl Machine {
-    pub(crate) fn is_waiting_booking(&self, zone: ZoneId, id: TicketId) -> bool {
-        self.tickets.get(zone, &id).is_some_and(Ticket::is_detached)
+    /// `None` if the claim is no waiting booking.
+    pub(crate) fn booking_owner(&self, zone: ZoneId, id: TicketId) -> Option<&[u8]> {
+        self.tickets
+            .get(zone, &id)
+            .filter(|it| it.is_detached())
+            .map(Ticket::owner_name)
     }
 
     /// Refuses a detached claim whose owner has one waiting for the same target.

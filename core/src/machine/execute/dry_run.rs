@@ -112,9 +112,9 @@ impl Machine {
                 if let DryRun::Wait { position, .. } = &mut queued
                     && let Some(class) = PoolClass::of(&command.principal, acquire)
                 {
-                    *position = self
-                        .position_in_class(zone, &class, queue_key)
-                        .max(*position);
+                    let candidates = acquire.parts.iter().map(|it| it.key.as_bytes());
+                    *position =
+                        self.position_in_pool(zone, &class, queue_key, candidates, *position);
                 }
                 queued
             }

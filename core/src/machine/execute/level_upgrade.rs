@@ -115,8 +115,12 @@ impl Machine {
         match Level::new(number) {
             Some(level) => {
                 let had_groups = self.has_search_cache();
+                let changes_pools = self.level < Level::VERSION_0_6 && level >= Level::VERSION_0_6;
                 self.level = self.level.max(level);
                 self.regroup_deferred_work();
+                if changes_pools {
+                    self.review_eligibility_after_upgrade();
+                }
                 if !had_groups && self.has_search_cache() {
                     self.schedule_all_worker_searches();
                 }

@@ -204,6 +204,12 @@ impl Machine {
         first.is_some_and(|due| self.is_record_due(due)) || self.deferred.has_work_in(zone)
     }
 
+    /// Whether a zone can have grants that have ended, and still hold their locks.
+    pub(in crate::machine) fn has_overdue_release_in(&self, zone: ZoneId) -> bool {
+        let first = self.earliest_due_record(Some(zone));
+        first.is_some_and(|due| self.is_record_due(due)) || self.deferred.has_ended_session_in(zone)
+    }
+
     /// Removes expired holders and offers of a lock as far as the budget allows, but at least one.
     /// Then serves the claims whose turn has come. Only a limited number of live holders is
     /// searched.

@@ -59,6 +59,11 @@ impl DeferredWork {
         self.0.contains_key(&zone)
     }
 
+    pub(in crate::machine) fn has_ended_session_in(&self, zone: ZoneId) -> bool {
+        let mut tasks = self.0.get(&zone).into_iter().flatten();
+        tasks.any(|it| matches!(it, DeferredTask::Session(_)))
+    }
+
     pub(in crate::machine) fn push(&mut self, zone: ZoneId, work: DeferredTask) {
         self.0.entry(zone).or_default().push_back(work);
     }

@@ -99,6 +99,7 @@ impl Machine {
             },
             names: holder.into(),
             owner_len: 0,
+            has_arrival: false,
             zone,
             holds: None,
             request: None,

@@ -5,7 +5,6 @@ use super::grant::{ClaimedLock, GrantTerms};
 use crate::base::collections::record_table::Ref;
 use crate::machine::delivery::booking::{BookingName, BookingState};
 use crate::machine::delivery::request_dedup::RequestSource;
-use crate::machine::lock::pool::PoolTerms;
 use crate::machine::store::records::{Grant, GrantOptions, RequestOutcome, Session, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::{LogPosition, Machine};
@@ -138,7 +137,7 @@ impl Machine {
             requested: None,
             value: acquire.value.as_deref().map(Box::from),
             user: self.ensure_user_record(command),
-            pool: PoolTerms::of(&command.principal, acquire),
+            pool: self.pool_terms_for(command, acquire),
             booking: acquire
                 .detached
                 .then_some(BookingState::Waiting(acquire.trust_rule)),

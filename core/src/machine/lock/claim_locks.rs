@@ -1,6 +1,7 @@
 //! Finds the locks of a grant, a waiting claim or a session that a request names.
 
 use crate::base::ids::{Fence, SessionId, TicketId, ZoneId};
+use crate::config::PermittedLocks;
 use crate::machine::store::records::{Grant, Ticket};
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::key::{Key, is_limit_counter};
@@ -35,7 +36,7 @@ impl Machine {
             }
             ClaimRef::Ticket(id) => {
                 let ticket = self.tickets.get(zone, &id)?;
-                self.candidate_lock_keys(ticket).find(is_other)
+                self.locks_needing_permission(ticket).find(is_other)
             }
             ClaimRef::Session(id) | ClaimRef::HeldBy(id) => {
                 let session = self.sessions.at(self.find_live_session(zone, id)?);
@@ -43,11 +44,28 @@ impl Machine {
                 let held = grants.flat_map(|grant| self.visible_grant_lock_keys(grant));
                 let with_claims = found == ClaimRef::Session(id);
                 let tickets = self.tickets.in_session(session).take_while(|_| with_claims);
-                let requested = tickets.flat_map(|ticket| self.candidate_lock_keys(ticket));
+                let requested = tickets.flat_map(|ticket| self.locks_needing_permission(ticket));
                 held.chain(requested).find(is_other)
             }
         };
         other.map(Key::copied)
+    }
+
+    /// Whether a waiting claim names a lock that is not `visible`.
+    pub(crate) fn names_hidden_lock(
+        &self,
+        zone: ZoneId,
+        id: TicketId,
+        visible: &PermittedLocks<'_>,
+    ) -> bool {
+        let ticket = self
+            .tickets
+            .get(zone, &id)
+            .filter(|_| !visible.contains_all());
+        ticket.is_some_and(|it| {
+            self.candidate_lock_keys(it)
+                .any(|key| !visible.contains(key))
+        })
     }
 
     /// Whether a grant holds this lock; a claim that waits, or a session, has none to be named by.
@@ -98,7 +116,7 @@ impl Machine {
             .collect()
     }
 
-    /// The keys that need a permission: those of [`Self::requested_lock_keys`], and those that a claim
+    /// The keys of [`Self::requested_lock_keys`], and those that a claim
     /// for any skips until they have no taint.
     pub(in crate::machine) fn candidate_lock_keys<'a>(
         &'a self,

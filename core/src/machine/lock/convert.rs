@@ -185,11 +185,16 @@ impl Machine {
         while let Some(hold_at) = next {
             let hold = self.grants.hold_at(hold_at);
             let lock = hold.lock;
+            let was_exclusive = hold.packed_mode == PackedMode::EXCLUSIVE;
             next = hold.next;
             if let Some(change) = changes.iter().find(|claimed| claimed.lock == lock) {
                 self.grants
                     .set_hold_mode(hold_at, change.packed_mode, &mut self.locks);
                 self.marked_locks.push_back(lock);
+                if was_exclusive && change.packed_mode != PackedMode::EXCLUSIVE {
+                    let record = self.locks.at(lock);
+                    self.metadata.set_taken(record.zone, &record.key, false);
+                }
             }
         }
         self.record_grant_event_filtered(

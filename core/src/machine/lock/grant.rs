@@ -152,6 +152,7 @@ impl Machine {
             },
             names,
             owner_len,
+            has_arrival: false,
             zone: terms.zone,
             holds: None,
             request: terms.request,
@@ -169,6 +170,10 @@ impl Machine {
             );
             self.grants
                 .add_hold(at, (lock, packed_mode), &mut self.locks, &self.queues);
+            if packed_mode == PackedMode::EXCLUSIVE && self.metadata.has_devices() {
+                self.metadata
+                    .set_taken(terms.zone, &self.locks.at(lock).key, true);
+            }
         }
         let user = terms.options.user;
         if user.is_some() {
@@ -215,6 +220,9 @@ impl Machine {
         let user = self.grants.at(at).user;
         if user.is_some() {
             self.return_user_quota(user, self.grant_quota_count(at));
+        }
+        if self.metadata.has_devices() {
+            self.index_freed_devices(at);
         }
         let freed = |lock| self.marked_locks.push_back(lock);
         self.grants.remove(at, &mut self.locks, freed);

@@ -253,12 +253,19 @@ impl Machine {
         let has_new_labels = old.map_or(!new.labels.is_empty(), |old| old.labels != new.labels);
         let affects_pools = (has_new_labels || has_new_taints)
             && (self.has_pool_claims(new.zone) || self.is_sweeping(new.zone));
+        let old_labels = old.map(|old| old.labels.clone()).unwrap_or_default();
+        let is_one_device = self.level >= Level::VERSION_0_6
+            && (new.is_device() || !old_labels.is_empty())
+            && write.key.path_prefix().is_none();
         let old = old.map(|old| old.version);
         let version = new.version;
         if has_new_taints {
             self.record_removed_taints(&new);
         }
         self.metadata.put(new);
+        if has_new_labels && old_labels.is_empty() {
+            self.index_new_device(command.zone, write.key.as_bytes());
+        }
         if old.unwrap_or_default().max(version) > Version::default() {
             self.record_metadata_write_event(command, write);
         }
@@ -266,12 +273,20 @@ impl Machine {
             self.items
                 .clear_worker_verdicts(command.zone, write.key.as_bytes());
         }
-        if affects_pools {
-            self.tickets.request_sweep(command.zone);
-            self.marked_locks
-                .extend(self.locks.find(command.zone, write.key.as_bytes()));
-        }
-        if has_new_taints || affects_pools {
+        if is_one_device {
+            self.on_device_written(
+                command.zone,
+                write.key.as_bytes(),
+                &old_labels,
+                has_new_taints,
+                events,
+            );
+        } else if has_new_taints || affects_pools {
+            if affects_pools {
+                self.tickets.request_sweep(command.zone);
+                self.marked_locks
+                    .extend(self.locks.find(command.zone, write.key.as_bytes()));
+            }
             self.begin_taint_review(command.zone, events);
         }
         self.serve_workers_of_channel(command.zone, &write.key, events);

@@ -13,15 +13,17 @@
 //! |---|---|
 //! | `eligibility` | a candidate that has left the pool is skipped, like a tainted one |
 //! | `dispatch` | a free device is kept for the earliest first claim that can use it, and replaces one of its candidates |
-//! | `sweep` | if a first claim may have missed a device, all devices are dispatched again, in bounded steps |
+//! | `device_change` | a change of one device is followed like a release |
+//! | `sweep` | if a first claim may have missed a device, it is shown the others, in bounded steps |
 //! | `long_lease` | a claim for several devices keeps none idle behind a booking |
 //! | `arrival` | a claim that does not wait searches again before it is refused |
+//! | `position` | a claim stands behind the earlier ones that can use its devices |
 
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
+use crate::machine::Machine;
 use crate::machine::store::records::Ticket;
-use crate::machine::store::wait_queue_order::QueueKey;
-use crate::machine::{Machine, len_to_u64};
-use crate::protocol::command::{Acquire, Mode};
+use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::pool::Pool;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
@@ -31,12 +33,14 @@ use core::cmp::Ordering;
 mod any_of;
 mod arrival;
 mod audit;
+mod device_change;
 mod dispatch;
 mod eligibility;
 mod long_lease;
+mod position;
 mod sweep;
 
-pub(in crate::machine) use sweep::DeviceSweep;
+pub(in crate::machine) use sweep::{DeviceSweep, SWEPT_CLASSES_MAX, SweepScope};
 
 /// What claims have in common that can use the same devices, and are served in order of arrival.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -57,6 +61,8 @@ pub(in crate::machine) struct PoolTerms {
     pub(in crate::machine) class: PoolClass,
     /// The index of the candidate that it prefers if several are free.
     pub(in crate::machine) first_choice: u8,
+    /// False if the zone had no room for its class. It then gets only those of its candidates that match.
+    pub(in crate::machine) is_dispatched: bool,
 }
 
 impl PoolClass {
@@ -105,15 +111,6 @@ impl PartialOrd for PoolClass {
     }
 }
 
-impl PoolTerms {
-    pub(in crate::machine) fn of(user: &[u8], claim: &Acquire) -> Option<Box<Self>> {
-        Some(Box::new(Self {
-            class: PoolClass::of(user, claim)?,
-            first_choice: claim.any?,
-        }))
-    }
-}
-
 impl Ticket {
     pub(in crate::machine) fn pool_terms(&self) -> Option<&PoolTerms> {
         self.options()?.pool.as_deref()
@@ -122,22 +119,38 @@ impl Ticket {
     pub(in crate::machine) fn pool_class(&self) -> Option<&PoolClass> {
         self.pool_terms().map(|it| &it.class)
     }
+
+    pub(in crate::machine) fn dispatched_class(&self) -> Option<&PoolClass> {
+        self.pool_terms()
+            .filter(|it| it.is_dispatched)
+            .map(|it| &it.class)
+    }
 }
 
 impl Machine {
     pub(in crate::machine) fn has_pool_claims(&self, zone: ZoneId) -> bool {
-        self.tickets.classes().count_in(zone) > 0
+        let classes = self.tickets.classes();
+        classes.count_in(zone) > 0 || classes.has_undispatched_in(zone)
     }
 
-    /// In a large pool, the queues of a claim's candidates have only some of the claims before it.
-    pub(in crate::machine) fn position_in_class(
+    /// Each class adds to the cost of a release, so their number is bounded.
+    fn has_room_for_class(&self, zone: ZoneId, class: &PoolClass) -> bool {
+        let classes = self.tickets.classes();
+        classes.count_in(zone) < self.limits.selectors || classes.members(zone, class).is_some()
+    }
+
+    pub(in crate::machine) fn pool_terms_for(
         &self,
-        zone: ZoneId,
-        class: &PoolClass,
-        turn: QueueKey,
-    ) -> u64 {
-        let members = self.tickets.classes().members(zone, class);
-        1 + len_to_u64(members.map_or(0, |it| it.count_before(turn, &self.tickets)))
+        command: &Command,
+        claim: &Acquire,
+    ) -> Option<Box<PoolTerms>> {
+        let class = PoolClass::of(&command.principal, claim)?;
+        Some(Box::new(PoolTerms {
+            is_dispatched: self.level < Level::VERSION_0_6
+                || self.has_room_for_class(command.zone, &class),
+            class,
+            first_choice: claim.any?,
+        }))
     }
 
     /// The terms with which a free device of this zone is compared.

@@ -9,10 +9,9 @@
 //! When the taint is removed, the claim has its old turn again. Whatever else excludes a lock for a while acts
 //! like a taint (`pool/eligibility.rs`).
 //!
-//! A review visits the claims of the zone, a bounded number in each entry (rule 42). It cannot visit only
-//! the queue of the lock: a prefix has any number of them, and claims for any have left theirs. Meanwhile a
-//! claim is brought up to date when its turn comes and when it confirms an offer, and nothing is transferred
-//! to it before that.
+//! A review visits the claims that name a changed device, or all claims of the zone, a bounded number in each
+//! entry (rule 42). Meanwhile a claim is brought up to date when its turn comes and when it confirms an offer,
+//! and nothing is transferred to it before that.
 
 use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
@@ -26,12 +25,17 @@ use crate::protocol::lock_set::{LockSet, Part};
 use crate::protocol::tags::Tags;
 use crate::protocol::worker_request::WorkerRequest;
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::mem::take;
 use core::ops::Bound::Excluded;
 
 /// What a search for a deadlock is charged, in keys of an entry's budget.
 const KEYS_A_DEADLOCK_SEARCH: usize = 32;
+
+/// With more claims to select, a review visits all.
+pub(in crate::machine) const SELECTED_CLAIMS_MAX: usize = 1024;
+const NO_PASS: TicketId = TicketId::new(u64::MAX);
 
 /// How taints affect a waiting claim.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -44,8 +48,11 @@ pub(in crate::machine) struct TicketTaints {
 }
 
 /// An unfinished review of the waiting claims of a zone, in the order of their IDs.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(in crate::machine) struct TaintReview {
+    /// The claims of changed devices, which come first.
+    pub(in crate::machine) selected: BTreeSet<TicketId>,
+    /// [`NO_PASS`] if only those are visited.
     pub(in crate::machine) last_checked: TicketId,
     /// Whether another pass follows, for a change during this one. If each change began anew, many of
     /// them would keep the pass from its end.
@@ -170,9 +177,8 @@ impl Machine {
             return has_tainted_lock != taints.is_blocked || self.taints_refusing(ticket).is_some();
         }
         let mut skipped = taints.skipped_locks.iter().map(|it| it.key.as_bytes());
-        skipped.any(|key| {
-            !self.is_lock_excluded(ticket, key) || self.has_booking_lost_device(ticket, key)
-        }) || taints.is_blocked == self.has_enough_candidates(ticket)
+        skipped.any(|key| !self.is_lock_excluded(ticket, key) || self.has_lost_device(ticket, key))
+            || taints.is_blocked == self.has_enough_candidates(ticket)
             || !taints.is_blocked && has_tainted_lock
     }
 
@@ -257,7 +263,7 @@ impl Machine {
             skipped.extend(tainted);
             skipped.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         }
-        skipped.retain(|it| !self.has_booking_lost_device(self.tickets.at(at), it.key.as_bytes()));
+        skipped.retain(|it| !self.has_lost_device(self.tickets.at(at), it.key.as_bytes()));
         taints.skipped_locks = skipped;
         self.tickets
             .update(at, |ticket| ticket.taints = Some(taints));
@@ -302,32 +308,75 @@ impl Machine {
         }
     }
 
+    /// Adds the claims that name one lock to the zone's review. Returns whether that review is new: the caller must
+    /// then continue it, or put it into the work list.
+    #[must_use]
+    pub(in crate::machine) fn select_claims_of_lock(&mut self, zone: ZoneId, key: &[u8]) -> bool {
+        let lock = self.locks.get(zone, key).into_iter();
+        let queued = lock
+            .flat_map(|it| self.waiters_of_lock(it))
+            .map(|(it, _)| it.id);
+        let claims = queued.chain(self.tickets.unqueued().of_lock(zone, key));
+        let claims = Vec::from_iter(claims.take(SELECTED_CLAIMS_MAX + 1));
+        if claims.is_empty() {
+            return false;
+        }
+        let is_new = !self.taint_reviews.contains_key(&zone);
+        let review = self.taint_reviews.entry(zone).or_insert(TaintReview {
+            last_checked: NO_PASS,
+            ..TaintReview::default()
+        });
+        match review.selected.len() + claims.len() > SELECTED_CLAIMS_MAX {
+            true => review.needs_rerun |= review.last_checked > TicketId::default(),
+            false => review.selected.extend(claims),
+        }
+        is_new
+    }
+
+    /// The zones in which claims of changed devices are left to be reviewed.
+    pub(in crate::machine) fn zones_with_selected_claims(&self) -> impl Iterator<Item = ZoneId> {
+        let reviews = self.taint_reviews.iter();
+        reviews
+            .filter(|(_, it)| !it.selected.is_empty())
+            .map(|(zone, _)| *zone)
+    }
+
     /// Visits as many claims as the entry's budget allows.
     pub(in crate::machine) fn continue_taint_review(
         &mut self,
         zone: ZoneId,
         events: &mut Vec<Event>,
     ) {
-        let Some(mut review) = self.taint_reviews.get(&zone).copied() else {
-            return;
-        };
         let is_finished = loop {
-            let later = Excluded(&review.last_checked);
-            let next = self.tickets.iter_from(zone, later).next();
-            match next.map(|(at, _)| at) {
-                None if review.needs_rerun => review = TaintReview::default(),
+            let Some(review) = self.taint_reviews.get_mut(&zone) else {
+                return;
+            };
+            let selected = review.selected.first().copied();
+            let later = || {
+                self.tickets
+                    .iter_from(zone, Excluded(&review.last_checked))
+                    .next()
+            };
+            let next = match selected {
+                Some(id) => self.tickets.find(zone, &id),
+                None => later().map(|(at, _)| at),
+            };
+            match next {
+                None if selected.is_some() => _ = review.selected.pop_first(),
+                None if review.needs_rerun => *review = TaintReview::default(),
                 None => break true,
                 Some(_) if self.budget.is_used_up() => break false,
                 Some(at) => {
-                    review.last_checked = self.tickets.at(at).id;
+                    if review.selected.pop_first().is_none() {
+                        review.last_checked = self.tickets.at(at).id;
+                    }
                     self.review_ticket_taints(at, events);
                 }
             }
         };
-        match is_finished {
-            true => self.taint_reviews.remove(&zone),
-            false => self.taint_reviews.insert(zone, review),
-        };
+        if is_finished {
+            self.taint_reviews.remove(&zone);
+        }
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false, events);
         if !is_finished {

@@ -85,16 +85,15 @@ impl Machine {
         let entries = self.queues.entries_of(ticket);
         let before = entries.map(|(at, _)| u64::from(self.queues.rank(at)));
         let position = position_from_counts_ahead(before, ticket.began_as_any_of_claim());
-        let in_class = ticket
-            .pool_class()
-            .map(|it| self.position_in_class(ticket.zone, it, ticket.queue_key_when_connected()));
+        if let Some(class) = ticket.dispatched_class() {
+            let candidates = self.requested_lock_keys(ticket);
+            let turn = ticket.queue_key_when_connected();
+            return self.position_in_pool(ticket.zone, class, turn, candidates, position);
+        }
         let mut locks = self.claimed_locks(ticket);
-        match locks
-            .next()
-            .filter(|_| in_class.is_none() && locks.next().is_none())
-        {
+        match locks.next().filter(|_| locks.next().is_none()) {
             Some(only) => 1 + self.count_claims_ahead(only.lock, ticket.queue_key(), position - 1),
-            None => position.max(in_class.unwrap_or(0)),
+            None => position,
         }
     }
 
@@ -364,6 +363,7 @@ impl Machine {
                 if options.requested.is_some() {
                     self.charge_rate_limits(ticket.zone, &options.holder, &mut claimed);
                 }
+                let lifetime = options.lifetime;
                 let terms = GrantTerms {
                     zone: ticket.zone,
                     options,
@@ -373,7 +373,9 @@ impl Machine {
                     answered,
                     is_reserved: ticket.offered,
                 };
-                self.create_grant(&claimed, terms)
+                let grant = self.create_grant(&claimed, terms);
+                self.on_granted_after_wait(grant, lifetime, ticket.since);
+                grant
             }
         };
         self.history.set_served_claim_start(None);

@@ -182,6 +182,7 @@ impl SnapshotRecord for Grant {
         to.u32(self.entered.into());
         to.u16(self.delay_ms);
         to.short_string(self.holder());
+        pools::write_arrival(to, self.arrival());
         write_user_ref(to, self.user);
         write_owner(to, self.owner_name());
         write_grant_state(to, &self.state);
@@ -192,10 +193,11 @@ impl SnapshotRecord for Grant {
         let (zone, request) = (ZoneId::new(from.u32()?), from.optional_ref()?);
         let (entered, delay_ms) = (read_reentry_count(from)?, read_lock_delay(from)?);
         let holder = from.short_string(HOLDER_BYTES_MAX)?.into();
+        let arrival = pools::read_arrival(from)?;
         let (user, number) = read_user_ref(from)?;
         let (owner, number) = read_owner(from, number)?;
         let (names, owner_len) = Self::pack_names(holder, owner);
-        Ok(Self {
+        let mut grant = Self {
             fence,
             since,
             zone,
@@ -205,9 +207,14 @@ impl SnapshotRecord for Grant {
             delay_ms,
             names,
             owner_len,
+            has_arrival: false,
             user,
             state: read_grant_state(number, from, at)?,
-        })
+        };
+        if let Some(arrival) = arrival {
+            grant.set_arrival(arrival);
+        }
+        Ok(grant)
     }
 }
 

@@ -6,10 +6,13 @@ use crate::base::ids::ZoneId;
 use crate::base::limits::{
     COMMAND_BYTES_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX, SELECTOR_BYTES_MAX,
 };
+use crate::base::time::ClusterTime;
 use crate::config::TrustRuleId;
 use crate::machine::Machine;
 use crate::machine::delivery::booking::{BookingName, BookingState};
-use crate::machine::lock::pool::{DeviceSweep, PoolClass, PoolTerms};
+use crate::machine::lock::pool::{
+    DeviceSweep, PoolClass, PoolTerms, SWEPT_CLASSES_MAX, SweepScope,
+};
 use crate::machine::store::records::DeferredTask;
 use crate::protocol::command::Mode;
 use crate::protocol::pool::Pool;
@@ -20,37 +23,59 @@ use alloc::collections::BTreeSet;
 use bytes::Bytes;
 
 pub(super) const SINCE: u16 = 16;
-/// These stand before the lifetime of a ticket, the outcome of a request, or the flags of a pass.
+const SINCE_LEVEL_7: u16 = 17;
+/// These stand before the lifetime of a ticket, the user of a grant, the outcome of a request, or the flags of a
+/// pass.
 const WITH_POOL: u8 = 30;
 const WITH_BOOKING: u8 = 31;
 const REMOVED_USER: u8 = 32;
 pub(super) const TOKEN_UNISSUED: u8 = 33;
+const WITH_UNDISPATCHED_POOL: u8 = 34;
+const WITH_ARRIVAL: u8 = 35;
+const AFTER_WHOLE_PASS: u8 = 36;
+const SWEPT_CLASSES: u8 = 37;
+const NEXT_CLASSES: u8 = 38;
+const PARTIAL_PASS: u8 = 39;
 
 pub(super) fn write_pool_terms(to: &mut StateWriter<'_>, terms: Option<&PoolTerms>) {
-    let Some(PoolTerms {
+    if let Some(terms) = terms {
+        to.u8(if terms.is_dispatched {
+            WITH_POOL
+        } else {
+            WITH_UNDISPATCHED_POOL
+        });
+        write_class(to, &terms.class, terms.first_choice);
+    }
+}
+
+pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<Box<PoolTerms>>> {
+    let is_dispatched = from.skip_marker(WITH_POOL, SINCE)?;
+    if !is_dispatched && !from.skip_marker(WITH_UNDISPATCHED_POOL, SINCE_LEVEL_7)? {
+        return Ok(None);
+    }
+    let (class, first_choice) = read_class(from)?;
+    Ok(Some(Box::new(PoolTerms {
         class,
         first_choice,
-    }) = terms
-    else {
-        return;
-    };
-    to.u8(WITH_POOL);
+        is_dispatched,
+    })))
+}
+
+/// The first choice of a ticket stands among the fields of its class.
+fn write_class(to: &mut StateWriter<'_>, class: &PoolClass, first_choice: u8) {
     class.pool.texts().iter().for_each(|text| to.string(text));
     to.string(&class.user);
     to.string(class.tolerated.as_bytes());
     write_mode(to, class.mode);
     to.u8(class.count);
     to.u8(class.priority);
-    to.u8(*first_choice);
+    to.u8(first_choice);
     if class.mode != Mode::Exclusive {
         to.string(&class.owner);
     }
 }
 
-pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<Box<PoolTerms>>> {
-    if !from.skip_marker(WITH_POOL, SINCE)? {
-        return Ok(None);
-    }
+fn read_class(from: &mut StateReader<'_>) -> ReadResult<(PoolClass, u8)> {
     let prefix = Bytes::copy_from_slice(from.string(COMMAND_BYTES_MAX)?);
     let selector = read_selector(from)?;
     let Some(labels) = read_selector(from)? else {
@@ -73,10 +98,7 @@ pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<B
     if class.mode != Mode::Exclusive {
         class.owner = from.string(OWNER_BYTES_MAX)?.into();
     }
-    Ok(Some(Box::new(PoolTerms {
-        class,
-        first_choice,
-    })))
+    Ok((class, first_choice))
 }
 
 fn read_selector(from: &mut StateReader<'_>) -> ReadResult<Option<Selector>> {
@@ -138,6 +160,18 @@ pub(super) fn read_booking_name(
     })))
 }
 
+pub(super) fn write_arrival(to: &mut StateWriter<'_>, arrival: Option<ClusterTime>) {
+    if let Some(arrival) = arrival {
+        to.u8(WITH_ARRIVAL);
+        to.stamp(arrival);
+    }
+}
+
+pub(super) fn read_arrival(from: &mut StateReader<'_>) -> ReadResult<Option<ClusterTime>> {
+    let is_present = from.skip_marker(WITH_ARRIVAL, SINCE_LEVEL_7)?;
+    is_present.then(|| from.stamp()).transpose()
+}
+
 pub(super) fn write_removed_users(to: &mut StateWriter<'_>, users: &BTreeSet<Box<[u8]>>) {
     for user in users {
         to.u8(REMOVED_USER);
@@ -159,7 +193,33 @@ pub(super) fn write_sweep(to: &mut StateWriter<'_>, machine: &Machine, zone: Zon
     };
     to.u32(zone.get());
     to.string(&sweep.last_visited);
-    to.bool(sweep.needs_rerun);
+    if sweep.follows_whole_pass {
+        to.u8(AFTER_WHOLE_PASS);
+    }
+    if !sweep.scope.is_whole {
+        to.u8(PARTIAL_PASS);
+    }
+    write_classes(to, SWEPT_CLASSES, &sweep.scope);
+    sweep
+        .next
+        .iter()
+        .for_each(|it| write_classes(to, NEXT_CLASSES, it));
+    to.bool(sweep.next.as_ref().is_some_and(|it| it.is_whole));
+}
+
+fn write_classes(to: &mut StateWriter<'_>, marker: u8, scope: &SweepScope) {
+    for class in &scope.classes {
+        to.u8(marker);
+        write_class(to, class, 0);
+    }
+}
+
+fn read_classes(from: &mut StateReader<'_>, marker: u8) -> ReadResult<BTreeSet<PoolClass>> {
+    let mut classes = BTreeSet::new();
+    while classes.len() < SWEPT_CLASSES_MAX && from.skip_marker(marker, SINCE_LEVEL_7)? {
+        classes.insert(read_class(from)?.0);
+    }
+    Ok(classes)
 }
 
 /// Reads a sweep into the machine, and returns the work for it.
@@ -168,10 +228,21 @@ pub(super) fn read_sweep(
     machine: &mut Machine,
 ) -> ReadResult<DeferredTask> {
     let zone = ZoneId::new(from.u32()?);
-    let sweep = DeviceSweep {
+    let mut sweep = DeviceSweep {
         last_visited: from.string(KEY_BYTES_MAX)?.into(),
-        needs_rerun: from.bool()?,
+        follows_whole_pass: from.skip_marker(AFTER_WHOLE_PASS, SINCE_LEVEL_7)?,
+        scope: SweepScope {
+            is_whole: !from.skip_marker(PARTIAL_PASS, SINCE_LEVEL_7)?,
+            classes: read_classes(from, SWEPT_CLASSES)?,
+        },
+        next: Some(SweepScope {
+            classes: read_classes(from, NEXT_CLASSES)?,
+            is_whole: from.bool()?,
+        }),
     };
+    sweep
+        .next
+        .take_if(|it| !it.is_whole && it.classes.is_empty());
     match machine.sweeps.insert(zone, sweep) {
         None => Ok(DeferredTask::DeviceSweep(zone)),
         Some(_) => from.invalid_value_error(0, "one sweep of the devices of a zone", 0),

@@ -17,6 +17,7 @@ impl Machine {
             .rebuild(&mut self.locks, &self.queues, &mut self.sessions)?;
         self.queues
             .rebuild(&mut self.tickets, &mut self.locks, &self.grants)?;
+        self.index_untaken_devices();
         self.users.rebuild(self.quota_counts_by_claim())?;
         self.limit_store.rebuild()?;
         self.items.rebuild()?;

@@ -5,13 +5,16 @@ use super::lock_records::{read_lock_parts, read_tags, write_lock_parts};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::Machine;
-use crate::machine::lock::taint_review::{TaintReview, TicketTaints};
+use crate::machine::lock::taint_review::{SELECTED_CLAIMS_MAX, TaintReview, TicketTaints};
 use crate::machine::store::records::DeferredTask;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 
 /// Stands before the kind of a ticket whose tolerations are known.
 const WITH_TOLERATIONS: u8 = 13;
+/// Stands before each claim that a review has selected.
+const SELECTED_CLAIM: u8 = 2;
 
 pub(super) fn write_ticket_taints(to: &mut StateWriter<'_>, taints: Option<&TicketTaints>) {
     if let Some(taints) = taints {
@@ -44,6 +47,10 @@ pub(super) fn write_taint_review(to: &mut StateWriter<'_>, machine: &Machine, zo
     };
     to.u32(zone.get());
     to.u64(review.last_checked.get());
+    for id in &review.selected {
+        to.u8(SELECTED_CLAIM);
+        to.u64(id.get());
+    }
     to.bool(review.needs_rerun);
 }
 
@@ -53,8 +60,14 @@ pub(super) fn read_taint_review(
     machine: &mut Machine,
 ) -> ReadResult<DeferredTask> {
     let zone = ZoneId::new(from.u32()?);
+    let last_checked = TicketId::new(from.u64()?);
+    let mut selected = BTreeSet::new();
+    while selected.len() < SELECTED_CLAIMS_MAX && from.skip_marker(SELECTED_CLAIM, 17)? {
+        selected.insert(TicketId::new(from.u64()?));
+    }
     let review = TaintReview {
-        last_checked: TicketId::new(from.u64()?),
+        selected,
+        last_checked,
         needs_rerun: from.bool()?,
     };
     match machine.taint_reviews.insert(zone, review) {

@@ -193,7 +193,7 @@ impl Grants {
     /// Takes a grant from its owner, if it has one.
     pub(crate) fn remove_owner(&mut self, at: Ref<Grant>, locks: &Locks) {
         let grant = self.table.at(at);
-        if grant.owner_len == 0 {
+        if grant.owner_len == 0 && !grant.has_arrival {
             return;
         }
         let mut next = grant.holds;
@@ -207,6 +207,7 @@ impl Grants {
         let grant = self.table.at_mut(at);
         grant.names = grant.holder().into();
         grant.owner_len = 0;
+        grant.has_arrival = false;
     }
 
     /// Adds a grant without locks.

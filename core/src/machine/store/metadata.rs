@@ -29,11 +29,24 @@ pub(in crate::machine) struct Metadata {
     tainted_prefixes: BTreeMap<ZoneId, BTreeMap<Box<[u8]>, Ref<LockMetadata>>>,
     /// The records with labels, by zone and key.
     devices: SortedIndex<LockMetadata>,
+    untaken_devices: SortedIndex<LockMetadata>,
+}
+
+/// Which of the locks with labels a search visits.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Devices {
+    All,
+    /// Those without an exclusive holder. In a busy pool they are few.
+    Untaken,
 }
 
 tables!(Metadata in metadata: NamedTable<LockMetadata> { LockMetadata in table });
 
 impl LockMetadata {
+    pub(in crate::machine) const fn is_device(&self) -> bool {
+        !self.labels.is_empty()
+    }
+
     /// The escaped text of the prefix, if this is the record of one, and has taints.
     fn tainted_prefix(&self) -> Option<&[u8]> {
         escaped_path_prefix(&self.key).filter(|_| !self.taints.is_empty())
@@ -72,28 +85,55 @@ impl Metadata {
         applying.map(|(_, at)| self.table.at(*at))
     }
 
+    pub(crate) const fn has_devices(&self) -> bool {
+        !self.devices.is_empty()
+    }
+
+    const fn device_index(&self, which: Devices) -> &SortedIndex<LockMetadata> {
+        match which {
+            Devices::All => &self.devices,
+            Devices::Untaken => &self.untaken_devices,
+        }
+    }
+
     /// The locks of a zone that have labels, in the order of keys.
     pub(crate) fn devices_from<'a>(
         &'a self,
+        which: Devices,
         zone: ZoneId,
         from: Bound<&[u8]>,
     ) -> impl Iterator<Item = &'a LockMetadata> + use<'a> {
-        let all = self.devices.iter_from(self.seek_device(zone, from));
+        let all = self
+            .device_index(which)
+            .iter_from(self.seek_device(which, zone, from));
         all.map(|at| self.table.at(at))
             .take_while(move |it| it.zone == zone)
     }
 
-    /// The one of those that a random number selects.
-    pub(crate) fn sample_device(&self, zone: ZoneId, random: u64) -> Option<&LockMetadata> {
-        let first = self.seek_device(zone, Bound::Unbounded);
-        let end = self.devices.seek(|at| self.table.at(at).zone <= zone);
-        let count = self.devices.rank(end) - self.devices.rank(first);
-        let index = usize::try_from(random >> 32).ok()?.checked_rem(count)?;
-        Some(self.table.at(self.devices.iter_from(first).nth(index)?))
+    /// The one of those with a prefix that a random number selects.
+    pub(crate) fn sample_device(
+        &self,
+        which: Devices,
+        zone: ZoneId,
+        prefix: &[u8],
+        random: u64,
+    ) -> Option<&LockMetadata> {
+        let index = self.device_index(which);
+        let first = self.seek_device(which, zone, Bound::Included(prefix));
+        let end = index.seek(|at| {
+            let record = self.table.at(at);
+            (
+                record.zone,
+                record.key.get(..prefix.len()).unwrap_or(&record.key),
+            ) <= (zone, prefix)
+        });
+        let count = index.rank(end) - index.rank(first);
+        let offset = usize::try_from(random >> 32).ok()?.checked_rem(count)?;
+        Some(self.table.at(index.iter_from(first).nth(offset)?))
     }
 
-    fn seek_device(&self, zone: ZoneId, from: Bound<&[u8]>) -> IndexPosition {
-        self.devices.seek(|at| {
+    fn seek_device(&self, which: Devices, zone: ZoneId, from: Bound<&[u8]>) -> IndexPosition {
+        self.device_index(which).seek(|at| {
             let record = self.table.at(at);
             record.zone < zone
                 || record.zone == zone
@@ -105,13 +145,27 @@ impl Metadata {
         })
     }
 
+    /// Must be called when a lock gets or loses an exclusive holder, or gets its first label.
+    pub(crate) fn set_taken(&mut self, zone: ZoneId, key: &[u8], is_taken: bool) {
+        let found = self.has_devices().then(|| self.table.find(zone, key));
+        let Some(at) = found.flatten().filter(|at| self.table.at(*at).is_device()) else {
+            return;
+        };
+        let position = self.seek_device(Devices::Untaken, zone, Bound::Included(key));
+        let is_listed = self.untaken_devices.iter_from(position).next() == Some(at);
+        if is_listed && is_taken {
+            self.untaken_devices.remove(position, at);
+        } else if !is_listed && !is_taken {
+            self.untaken_devices.insert(position, at);
+        }
+    }
+
     fn index_record(&mut self, at: Ref<LockMetadata>) {
         let record = self.table.at(at);
-        if !record.labels.is_empty() {
-            self.devices.insert(
-                self.seek_device(record.zone, Bound::Included(&record.key)),
-                at,
-            );
+        if record.is_device() {
+            let position =
+                self.seek_device(Devices::All, record.zone, Bound::Included(&record.key));
+            self.devices.insert(position, at);
         }
         if let Some(prefix) = record.tainted_prefix() {
             let of_zone = self.tainted_prefixes.entry(record.zone).or_default();
@@ -121,11 +175,10 @@ impl Metadata {
 
     fn unindex_record(&mut self, at: Ref<LockMetadata>) {
         let record = self.table.at(at);
-        if !record.labels.is_empty() {
-            self.devices.remove(
-                self.seek_device(record.zone, Bound::Included(&record.key)),
-                at,
-            );
+        if record.is_device() {
+            let position =
+                self.seek_device(Devices::All, record.zone, Bound::Included(&record.key));
+            self.devices.remove(position, at);
         }
         if let Some(prefix) = record.tainted_prefix()
             && let Some(of_zone) = self.tainted_prefixes.get_mut(&record.zone)
@@ -159,6 +212,9 @@ impl Metadata {
         self.bytes.subtract(new.zone, old_bytes);
         self.prefix_sizes
             .resize(new.zone, &new.key, old_bytes, new.quota_bytes());
+        if !new.is_device() {
+            self.set_taken(new.zone, &new.key, true);
+        }
         old.into_iter().for_each(|at| self.unindex_record(at));
         match (old, new.quota_bytes()) {
             (None, 0) => {}
@@ -181,7 +237,7 @@ impl Metadata {
             self.bytes.add(data.zone, data.quota_bytes());
             self.prefix_sizes
                 .resize(data.zone, &data.key, 0, data.quota_bytes());
-            if data.tainted_prefix().is_some() || !data.labels.is_empty() {
+            if data.tainted_prefix().is_some() || data.is_device() {
                 indexed.push(at);
             }
         }

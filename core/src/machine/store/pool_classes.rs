@@ -1,16 +1,21 @@
 //! The waiting claims for pools, by class.
 
+use super::zone_quota_usage::ZoneCounts;
 use crate::base::collections::record_table::{Ref, Table};
 use crate::base::collections::sorted_index::{IndexPosition, SortedIndex};
 use crate::base::ids::ZoneId;
-use crate::machine::lock::pool::PoolClass;
+use crate::machine::lock::pool::{PoolClass, PoolTerms};
 use crate::machine::store::records::Ticket;
 use crate::machine::store::wait_queue_order::QueueKey;
 use alloc::collections::BTreeMap;
 
-/// The classes of each zone that has some.
 #[derive(Debug, Default)]
-pub(in crate::machine) struct PoolClasses(BTreeMap<ZoneId, BTreeMap<PoolClass, ClassMembers>>);
+pub(in crate::machine) struct PoolClasses {
+    /// The classes of each zone that has some.
+    zones: BTreeMap<ZoneId, BTreeMap<PoolClass, ClassMembers>>,
+    /// The number of claims for whose classes the zone had no room.
+    undispatched: ZoneCounts,
+}
 
 /// The claims of one class.
 #[derive(Debug, Default)]
@@ -47,26 +52,38 @@ impl ClassMembers {
 
 impl PoolClasses {
     pub(crate) fn count_in(&self, zone: ZoneId) -> usize {
-        self.0.get(&zone).map_or(0, BTreeMap::len)
+        self.zones.get(&zone).map_or(0, BTreeMap::len)
+    }
+
+    pub(crate) fn has_undispatched_in(&self, zone: ZoneId) -> bool {
+        self.undispatched.get(zone) > 0
     }
 
     pub(crate) fn in_zone(
         &self,
         zone: ZoneId,
     ) -> impl Iterator<Item = (&PoolClass, &ClassMembers)> {
-        self.0.get(&zone).into_iter().flatten()
+        self.zones.get(&zone).into_iter().flatten()
     }
 
     pub(crate) fn members(&self, zone: ZoneId, class: &PoolClass) -> Option<&ClassMembers> {
-        self.0.get(&zone)?.get(class)
+        self.zones.get(&zone)?.get(class)
     }
 
     pub(super) fn insert(&mut self, at: Ref<Ticket>, table: &Table<Ticket>) {
         let ticket = table.at(at);
-        let Some(class) = ticket.pool_class() else {
+        let Some(PoolTerms {
+            class,
+            is_dispatched,
+            ..
+        }) = ticket.pool_terms()
+        else {
             return;
         };
-        let classes = self.0.entry(ticket.zone).or_default();
+        if !is_dispatched {
+            return self.undispatched.add(ticket.zone, 1);
+        }
+        let classes = self.zones.entry(ticket.zone).or_default();
         let members = match classes.get_mut(class) {
             Some(known) => known,
             None => classes.entry(class.clone()).or_default(),
@@ -81,10 +98,18 @@ impl PoolClasses {
 
     pub(super) fn remove(&mut self, at: Ref<Ticket>, table: &Table<Ticket>) {
         let ticket = table.at(at);
-        let Some(class) = ticket.pool_class() else {
+        let Some(PoolTerms {
+            class,
+            is_dispatched,
+            ..
+        }) = ticket.pool_terms()
+        else {
             return;
         };
-        let classes = self.0.entry(ticket.zone).or_default();
+        if !is_dispatched {
+            return self.undispatched.subtract(ticket.zone, 1);
+        }
+        let classes = self.zones.entry(ticket.zone).or_default();
         let Some(members) = classes.get_mut(class) else {
             panic!("a claim for a pool is in its class");
         };
@@ -98,7 +123,7 @@ impl PoolClasses {
             classes.remove(class);
         }
         if classes.is_empty() {
-            self.0.remove(&ticket.zone);
+            self.zones.remove(&ticket.zone);
         }
     }
 }

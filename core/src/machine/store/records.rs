@@ -65,10 +65,11 @@ pub(in crate::machine) struct Grant {
     pub(in crate::machine) fence: Fence,
     pub(in crate::machine) since: ClusterTime,
     pub(in crate::machine) state: GrantState,
-    /// The holder's name, followed by that of the owner. In one allocation, a grant without an owner
-    /// takes no room for it.
+    /// The holder's name, followed by that of the owner, and by [`Self::arrival`]. In one allocation, a grant
+    /// without the last two takes no room for them.
     pub(in crate::machine) names: Box<[u8]>,
     pub(in crate::machine) owner_len: u8,
+    pub(in crate::machine) has_arrival: bool,
     pub(in crate::machine) zone: ZoneId,
     /// The first in the list of its holds, by key. It is only `None` while a snapshot is being
     /// read.
@@ -474,8 +475,28 @@ impl Grant {
     }
 
     fn split_names(&self) -> (&[u8], &[u8]) {
-        let holder_len = self.names.len() - usize::from(self.owner_len);
-        self.names.split_at(holder_len)
+        let names = self
+            .split_arrival()
+            .map_or(&*self.names, |(names, _)| names);
+        names.split_at(names.len() - usize::from(self.owner_len))
+    }
+
+    fn split_arrival(&self) -> Option<(&[u8], &[u8; 8])> {
+        self.names.split_last_chunk().filter(|_| self.has_arrival)
+    }
+
+    /// When its claim began to wait. Only long leases keep that (`lock/pool/long_lease.rs`).
+    pub(in crate::machine) fn arrival(&self) -> Option<ClusterTime> {
+        let (_, nanos) = self.split_arrival()?;
+        Some(ClusterTime::from_nanos(u64::from_le_bytes(*nanos)))
+    }
+
+    /// For a grant that has none yet.
+    pub(in crate::machine) fn set_arrival(&mut self, arrival: ClusterTime) {
+        self.names = [&*self.names, &arrival.as_nanos().to_le_bytes()]
+            .concat()
+            .into();
+        self.has_arrival = true;
     }
 
     /// The holder's name. Empty if the holder is named by its session's identifier.

@@ -2,6 +2,7 @@
 
 use super::Sessions;
 use super::pool_classes::PoolClasses;
+use super::unqueued_claims::UnqueuedClaims;
 use super::wait_queue_order::QueueKey;
 use crate::base::collections::circular_list::{self, RingLinks};
 use crate::base::collections::hash_index::HashIndex;
@@ -11,9 +12,10 @@ use crate::base::hash::hash64;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::delivery::waiter_presence::WaiterPresence;
 use crate::machine::integrity::audit::{AuditResult, Violation, ensure};
+use crate::machine::lock::pool::SweepScope;
 use crate::machine::store::records::{Grant, Requester, Session, Ticket};
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 /// The waiting claims of all zones, including those whose wait is over and that were not removed
@@ -24,8 +26,9 @@ pub(in crate::machine) struct Tickets {
     /// The tickets of conversions, by the grant that they convert.
     conversions: HashIndex<Ticket>,
     classes: PoolClasses,
+    unqueued: UnqueuedClaims,
     /// The zones whose devices must be swept. It is empty between two entries.
-    sweep_requests: BTreeSet<ZoneId>,
+    sweep_requests: BTreeMap<ZoneId, SweepScope>,
 }
 
 /// What decides which devices the first claim of a class has been shown.
@@ -67,15 +70,30 @@ impl Tickets {
         &self.classes
     }
 
+    pub(crate) const fn unqueued(&self) -> &UnqueuedClaims {
+        &self.unqueued
+    }
+
     pub(crate) fn request_sweep(&mut self, zone: ZoneId) {
-        self.sweep_requests.insert(zone);
+        self.sweep_requests.entry(zone).or_default().is_whole = true;
     }
 
-    pub(crate) fn is_sweep_requested(&self, zone: ZoneId) -> bool {
-        self.sweep_requests.contains(&zone)
+    /// Requests a sweep for the class of a claim alone.
+    pub(crate) fn request_sweep_for(&mut self, at: Ref<Ticket>) {
+        let ticket = self.table.at(at);
+        if let Some(class) = ticket.pool_class() {
+            self.sweep_requests
+                .entry(ticket.zone)
+                .or_default()
+                .add_class(class.clone());
+        }
     }
 
-    pub(crate) fn take_sweep_requests(&mut self) -> BTreeSet<ZoneId> {
+    pub(crate) fn requested_sweep(&self, zone: ZoneId) -> Option<&SweepScope> {
+        self.sweep_requests.get(&zone)
+    }
+
+    pub(crate) fn take_sweep_requests(&mut self) -> BTreeMap<ZoneId, SweepScope> {
         core::mem::take(&mut self.sweep_requests)
     }
 
@@ -83,7 +101,7 @@ impl Tickets {
         let ticket = self.table.at(at);
         let first = self.table.at(self
             .classes
-            .members(ticket.zone, ticket.pool_class()?)?
+            .members(ticket.zone, ticket.dispatched_class()?)?
             .first()?);
         Some(ClassFront {
             turn: first.queue_key_when_connected(),
@@ -98,7 +116,7 @@ impl Tickets {
             return;
         };
         if before.is_none_or(|it| it.is_blocked || front.is_blocked || front.turn < it.turn) {
-            self.request_sweep(self.table.at(at).zone);
+            self.request_sweep_for(at);
         }
     }
 
@@ -126,7 +144,9 @@ impl Tickets {
     fn index_ticket(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) {
         self.table.set_timer(at);
         self.classes.insert(at, &self.table);
-        if let Some(session) = self.table.at(at).session() {
+        let ticket = self.table.at(at);
+        self.unqueued.insert(ticket);
+        if let Some(session) = ticket.session() {
             let ring = &mut sessions.at_mut(session).tickets;
             *ring = Some(circular_list::push_back(
                 &mut self.table,
@@ -146,7 +166,10 @@ impl Tickets {
     ) -> T {
         let front = self.class_front(at);
         self.classes.remove(at, &self.table);
-        let result = change(self.table.at_mut(at));
+        let ticket = self.table.at_mut(at);
+        self.unqueued.remove(ticket);
+        let result = change(ticket);
+        self.unqueued.insert(ticket);
         self.classes.insert(at, &self.table);
         self.on_class_changed(at, front);
         self.table.set_timer(at);
@@ -161,6 +184,7 @@ impl Tickets {
     /// Removes a ticket. Its queue entries stay.
     pub(crate) fn remove(&mut self, at: Ref<Ticket>, sessions: &mut Sessions) -> Ticket {
         let ticket = self.table.at(at);
+        self.unqueued.remove(ticket);
         if let Some(grant) = ticket.converted_grant() {
             self.conversions.remove(converted_grant_hash(grant), at);
         }
@@ -200,6 +224,12 @@ impl Tickets {
         let are_found = converting().all(|(at, grant)| self.conversion_of(grant) == Some(at));
         let is_exact = converting().count() == self.conversions.len();
         ensure(are_found && is_exact, "a grant finds its conversion")?;
+        let mut unqueued = UnqueuedClaims::default();
+        all().for_each(|(_, ticket)| unqueued.insert(ticket));
+        ensure(
+            unqueued == self.unqueued,
+            "a lock finds the claims outside its queue",
+        )?;
         ensure(
             self.table.is_consistent(|_| true),
             "a ticket is found, and ends in time",

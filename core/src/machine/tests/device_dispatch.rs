@@ -6,7 +6,7 @@ use super::*;
 use crate::base::limits::{LEASE_MS_MAX, WAIT_MS_MAX};
 use crate::config::{Change, Quota, Right, Rule, UserQuota, Verb};
 use crate::protocol::command::Configure;
-use crate::protocol::key::parse_pattern;
+use crate::protocol::key::{encode_path_prefix, parse_pattern};
 use crate::protocol::pool::Pool;
 use crate::protocol::selector::Selector;
 use crate::protocol::tag_edit::TagEdit;
@@ -352,4 +352,34 @@ fn a_device_whose_only_waiter_takes_another_goes_to_the_next_claim() {
     let first = changed(any_phones(&["d/1", "d/2"], 1), |it| it.any = Some(1));
     let tickets = [first, any_phones(&["d/2"], 1)].map(|it| world.queued(NONE, it).0);
     assert_eq!(world.offers_after(release("d/1", fence)), tickets);
+}
+
+/// In one class, the first claim would hold back the other from devices that only the other can use.
+#[test]
+fn claims_that_differ_in_any_term_have_different_classes() {
+    let differences: [fn(&mut Acquire); 9] = [
+        |_| {},
+        |it| it.tolerates = tags("broken=yes"),
+        |it| it.priority = 1,
+        |it| it.count = Some(2),
+        |it| it.parts = parts(&[("d/1", Shared), ("d/2", Shared)]),
+        |it| {
+            it.parts = parts(&[("d/1", Shared), ("d/2", Shared)]);
+            it.owner = Some("bob".into());
+        },
+        |it| it.pool.as_mut().unwrap().prefix = encode_path_prefix("d/"),
+        |it| it.pool.as_mut().unwrap().selector = Selector::parse("_path = any").ok(),
+        |it| it.pool.as_mut().unwrap().labels = Selector::parse("kind = any").unwrap(),
+    ];
+    let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+    world.granted(NONE, any_phones(&["d/1", "d/2"], 2));
+    for user in ["ann", "amy"] {
+        world.principal = user;
+        for difference in differences {
+            world.queued(NONE, changed(any_phones(&["d/1", "d/2"], 1), difference));
+        }
+    }
+    world.restart();
+    let count = world.machine.tickets.classes().count_in(ZoneId::default());
+    assert_eq!(count, 2 * differences.len());
 }

@@ -1,9 +1,9 @@
-//! When a waiting booking begins, if the holders and the bookings before it keep their full time.
+//! When a waiting booking begins, if the bookings before it keep their full time. While a job holds one of its
+//! locks, that is unknown.
 
 use crate::base::limits::{BLOCKERS_SOUGHT_MAX, CLAIM_KEYS_MAX};
 use crate::base::time::ClusterTime;
 use crate::machine::Machine;
-use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{Lock, Ticket};
 use crate::protocol::command::Lifetime;
@@ -60,7 +60,7 @@ impl Machine {
             {
                 return None; // a job keeps it for an unknown time
             }
-            free_in.push(self.ms_until_free(lock, now));
+            free_in.push(self.ms_until_free(lock, now)?);
             let waiters = self
                 .waiters_of_lock(lock)
                 .take_while(|(it, _)| it.queue_key() <= ticket.queue_key());
@@ -86,11 +86,17 @@ impl Machine {
         (start < NEVER).then_some(start)
     }
 
-    fn ms_until_free(&self, lock: &Lock, now: ClusterTime) -> u64 {
+    /// `None` while a job holds the lock.
+    fn ms_until_free(&self, lock: &Lock, now: ClusterTime) -> Option<u64> {
         let holders = self.grants.holders(lock).take(BLOCKERS_SOUGHT_MAX);
-        let ends = holders.map(|(grant, _)| self.grant_end_time(grant));
-        ends.map(|end| end.map_or(NEVER, |it| millis_rounded_down(it.since(now))))
-            .max()
-            .unwrap_or(0)
+        let mut ends = holders.map(|(grant, hold)| {
+            let holder = self.holder_view(lock, grant, hold, now);
+            match (grant.is_lost(), holder.remaining_ms) {
+                (true, left) => left,
+                (false, None) => Some(NEVER),
+                (false, Some(_)) => holder.expected_end_ms(),
+            }
+        });
+        ends.try_fold(0, |latest, end| Some(end?.max(latest)))
     }
 }

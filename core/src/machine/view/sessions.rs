@@ -164,7 +164,7 @@ impl Machine {
         let tickets = session
             .into_iter()
             .flat_map(|of| self.tickets.in_session(of));
-        tickets.flat_map(|ticket| self.candidate_lock_keys(ticket))
+        tickets.flat_map(|ticket| self.locks_needing_permission(ticket))
     }
 
     /// Returns one session, with its remaining time counted from `now`.

@@ -96,7 +96,6 @@ impl Machine {
         now: ClusterTime,
     ) -> Option<BlockedView> {
         let ticket = self.tickets.get(zone, &id)?;
-        let names = self.names_of_waiter(ticket);
         let wait_end = ticket
             .presence
             .as_ref()
@@ -110,12 +109,12 @@ impl Machine {
             session: self.ticket_session_id(ticket),
             by: self.ticket_blockers(ticket),
             limit: self.blocking_limit(ticket),
-            user: names.user,
+            user: Bytes::copy_from_slice(self.waiter_user_name(ticket)),
             count: ticket
                 .began_as_any_of_claim()
                 .then(|| ticket.wanted_count()),
             tainted_locks: self.tainted_candidates(ticket),
-            owner: names.owner,
+            owner: Bytes::copy_from_slice(ticket.owner_name()),
             is_detached: ticket.is_detached(),
             labels: ticket.pool_class().map(|it| it.pool.to_string()),
             lifetime_ms: ticket.lifetime_ms(),
@@ -138,6 +137,15 @@ impl Machine {
         let lock = Some(self.locks.at(at)).filter(|it| it.holders.is_none())?;
         let (first, _) = self.waiters_of_lock(lock).next()?;
         (!first.offered && self.pool_claim_as_blocker(at).is_some()).then_some(first)
+    }
+
+    /// Whether a claim is set aside until its pool has enough devices.
+    pub(super) fn lacks_other_devices(&self, ticket: &Ticket) -> bool {
+        use SetAsideReason::{LongLease, TooFewDevices};
+        matches!(
+            self.set_aside_reason(ticket),
+            Some(LongLease | TooFewDevices)
+        )
     }
 
     fn set_aside_reason(&self, ticket: &Ticket) -> Option<SetAsideReason> {

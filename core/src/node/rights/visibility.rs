@@ -3,7 +3,6 @@
 use super::{DeniedTarget, Forbidden, RequiredRight, right_for_query, right_for_watch};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::config::{Enforcement, Identity, PermittedLocks, Unauthenticated, User, Verb};
-use crate::machine::ClaimRef;
 use crate::node::Node;
 use crate::node::input::{Query, WatchTarget};
 use crate::node::output::Failure;
@@ -160,12 +159,7 @@ impl Node {
         zone: ZoneId,
         ticket: TicketId,
     ) -> bool {
-        let visible = self.visible_locks(identity, zone);
-        let is_seen = |lock: &[u8]| visible.contains(lock);
-        let hidden = || {
-            self.machine
-                .find_unmatched_lock(zone, ClaimRef::Ticket(ticket), is_seen)
-        };
-        !visible.contains_all() && hidden().is_some()
+        self.machine
+            .names_hidden_lock(zone, ticket, &self.visible_locks(identity, zone))
     }
 }

@@ -142,3 +142,38 @@ fn locks_without_labels_are_neither_found_nor_visited() {
         assert_eq!(read(&lab), before);
     }
 }
+
+#[test]
+fn a_search_costs_the_same_however_many_devices_are_taken() {
+    let measure = |count: usize| {
+        let mut lab = Lab::with_devices(count);
+        for key in (1..count).map(|it| Key::from_path(&device(it)).unwrap()) {
+            lab.apply(Operation::Acquire(Acquire::of(
+                LockSet::one(key, Mode::Exclusive),
+                Lifetime::Static,
+            )));
+        }
+        let searches =
+            Vec::from_iter((0..20).map(|seed| lab.search_pool(seed % 2 == 0, seed, usize::MAX)));
+        assert!(
+            searches
+                .iter()
+                .all(|(found, _)| found.len() == 64 && found.contains(&device(0)))
+        );
+        let named = BTreeSet::from_iter(searches.iter().flat_map(|(found, _)| found));
+        (
+            named.len(),
+            searches.iter().map(|(_, work)| work).sum::<usize>(),
+        )
+    };
+    let small = measure(200);
+    let large = measure(if crate::base::test_case_counts::is_full_size() {
+        20_000
+    } else {
+        2000
+    });
+    assert!(
+        large.0 > 800 && large.1 < small.1 * 11 / 10,
+        "{small:?} {large:?}"
+    );
+}

@@ -13,6 +13,7 @@ pub(super) const LABELS: [&str; 4] = ["", "os=old", "os=new", "os=beta"];
 pub(super) struct Lease {
     pub(super) fence: Fence,
     pub(super) user: &'static str,
+    /// When its claim arrived. Below level 7, when it was granted.
     pub(super) since: u64,
     pub(super) is_long: bool,
 }
@@ -86,6 +87,13 @@ pub(super) struct Lab {
 }
 
 impl Lab {
+    pub(super) fn claim(&self, ticket: TicketId) -> &Claim {
+        self.claims
+            .iter()
+            .find(|claim| claim.ticket == ticket)
+            .unwrap()
+    }
+
     pub(super) fn can_use(&self, claim: &Claim, device: usize) -> bool {
         match &claim.wanted {
             Wanted::Pool { selector, .. } => {

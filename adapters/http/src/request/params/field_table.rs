@@ -181,6 +181,7 @@ fields! {
         "The holder's name, for people. Default: the session's `identifier`, the user, or the client's IP address.";
     owner: String = Custom(parsers::parse_owner), Text(OWNER_BYTES_MAX), "ann",
         "A name for the grant. For the same user it replaces the token in a renewal, a release and a check. A claim for a lock that its owner holds is refused.";
+    booked_by: String = Custom(parsers::parse_owner), Text(OWNER_BYTES_MAX), "ann", "Only the waiting bookings of this `owner`.";
     ttl: TtlParam = Checked(duration::parse_ttl), Ttl, "60s",
         "The time until the lock ends without a renewal: 500 ms to 30 days, for a session to 24 h; default `30s`. `none`: until it is released. `connection`: as long as the client reads the response; not with an `Idempotency-Key`, a `public_key` or a session. Such a lock can be released and verified. Do not renew it. An upgrade ends the response.";
     expires: ParsedDuration = Checked(duration::parse_bounded_duration::<FIXED_MS_MAX>), Duration, "7d",

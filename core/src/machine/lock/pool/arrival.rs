@@ -1,12 +1,14 @@
 //! A new claim for a pool. Its candidates come from a search before the log, and may be out of date.
 
 use super::PoolClass;
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
+use crate::machine::store::Devices;
 use crate::machine::store::records::LockMetadata;
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::{LogPosition, Machine};
 use crate::protocol::answer::{Refusal, Table};
-use crate::protocol::command::{Acquire, Command};
+use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::LockSet;
 use alloc::borrow::Cow;
@@ -31,9 +33,7 @@ impl Machine {
         let Some(class) = PoolClass::of(&command.principal, &claim) else {
             return Ok(claim);
         };
-        let classes = self.tickets.classes();
-        let has_room = classes.count_in(zone) < self.limits.selectors
-            || classes.members(zone, &class).is_some();
+        let has_room = self.has_room_for_class(zone, &class);
         let can_queue = has_room
             && self
                 .narrow_any_of_claim(zone, &command.principal, &claim)
@@ -61,11 +61,13 @@ impl Machine {
         {
             claim.to_mut().parts = parts;
         } else if !has_room && claim.detached {
-            return Err(Refusal::Quota {
-                what: Table::Tickets,
-            });
-        } else if !has_room && claim.wait_ms > 0 {
-            claim.to_mut().pool = None; // a refusal would fail a claim that earlier levels accept
+            let what = match self.level >= Level::VERSION_0_6 {
+                true => Table::Selectors,
+                false => Table::Tickets,
+            };
+            return Err(Refusal::Quota { what });
+        } else if !has_room && claim.wait_ms > 0 && self.level < Level::VERSION_0_6 {
+            claim.to_mut().pool = None;
         }
         Ok(claim)
     }
@@ -80,13 +82,17 @@ impl Machine {
         visits: &mut usize,
     ) -> Option<LockSet> {
         let prefix: &[u8] = &class.pool.prefix;
+        let which = match self.level >= Level::VERSION_0_6 && class.mode != Mode::Null {
+            true => Devices::Untaken,
+            false => Devices::All,
+        };
         let after = self
             .metadata
-            .devices_from(zone, Excluded(start.as_bytes()))
+            .devices_from(which, zone, Excluded(start.as_bytes()))
             .take_while(|it| it.key.starts_with(prefix));
         let before = self
             .metadata
-            .devices_from(zone, Included(prefix))
+            .devices_from(which, zone, Included(prefix))
             .take_while(|it| *it.key <= *start.as_bytes());
         let terms = class.pool.term_count();
         let mut spent = 0;
@@ -125,9 +131,31 @@ impl Machine {
 
     /// Whether unfinished work may free a device for a claim that has found its locks taken.
     pub(in crate::machine) fn may_device_become_free(&self, zone: ZoneId, claim: &Acquire) -> bool {
-        let mut keys = claim.parts.iter().map(|it| it.key.as_bytes());
-        (claim.pool.is_some()
-            || keys.any(|key| self.is_kept_for_pool(zone, key, QueueKey::FIRST_SET_ASIDE)))
-            && (self.is_sweeping(zone) || self.has_expiry_backlog_in(zone))
+        let keys = || claim.parts.iter().map(|it| it.key.as_bytes());
+        if claim.pool.is_none()
+            && !keys().any(|key| self.is_kept_for_pool(zone, key, QueueKey::FIRST_SET_ASIDE))
+        {
+            return false;
+        }
+        if self.level < Level::VERSION_0_6 {
+            return self.is_sweeping(zone) || self.has_expiry_backlog_in(zone);
+        }
+        let mut untaken = keys().filter(|key| !self.is_held_exclusively(zone, key));
+        let classes = self.tickets.classes().in_zone(zone).map(|(class, _)| class);
+        let seeking = Vec::from_iter(classes.filter(|it| self.is_seeking_devices(zone, it)));
+        let is_deferred = |key| {
+            let queue = self
+                .locks
+                .get(zone, key)
+                .and_then(|it| self.queues.for_lock(it));
+            queue.is_some_and(|it| it.is_deferred)
+        };
+        self.has_overdue_release_in(zone)
+            || untaken.any(|key| {
+                is_deferred(key)
+                    || seeking
+                        .iter()
+                        .any(|it| self.is_in_pool(zone, &it.pool, key))
+            })
     }
 }

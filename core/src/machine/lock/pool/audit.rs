@@ -2,6 +2,7 @@
 
 use crate::machine::Machine;
 use crate::machine::integrity::audit::{AuditResult, ensure};
+use crate::machine::store::Devices;
 use crate::machine::store::records::Ticket;
 use crate::protocol::command::Mode;
 use core::ops::Bound::Unbounded;
@@ -29,11 +30,25 @@ impl Machine {
 
     /// Compares all devices with all classes, in the zones without unfinished work.
     pub(in crate::machine) fn audit_dispatch(&self) -> AuditResult {
+        for zone in self.zones.keys().copied() {
+            let keys = |which| {
+                self.metadata
+                    .devices_from(which, zone, Unbounded)
+                    .map(|it| &it.key)
+            };
+            let untaken = keys(Devices::All).filter(|key| !self.is_held_exclusively(zone, key));
+            ensure(
+                untaken.eq(keys(Devices::Untaken)),
+                "the untaken devices are listed",
+            )?;
+        }
         let zones = self
             .zones
             .keys()
             .filter(|it| self.has_pool_claims(**it) && !self.has_expiry_backlog_in(**it));
-        for device in zones.flat_map(|zone| self.metadata.devices_from(*zone, Unbounded)) {
+        for device in
+            zones.flat_map(|zone| self.metadata.devices_from(Devices::All, *zone, Unbounded))
+        {
             let lock = self.locks.find(device.zone, &device.key);
             let next = self.next_pool_claim(device).filter(|at| {
                 let turn = self.tickets.at(*at).queue_key_when_connected();

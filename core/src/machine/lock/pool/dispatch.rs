@@ -6,19 +6,16 @@
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::KEY_BYTES_MAX;
+use crate::machine::Machine;
 use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{Lock, LockMetadata, Ticket};
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::machine::{Machine, len_to_u64};
 use crate::protocol::answer::{Blocker, Event};
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;
 use alloc::vec::Vec;
-
-/// Behind more claims by name, the position for a device may be too low.
-const WAITERS_READ_MAX: usize = 64;
 
 /// What a candidate is worth to its claim, the least first.
 #[derive(Eq, Ord, PartialEq, PartialOrd)]
@@ -51,21 +48,32 @@ impl Machine {
     /// The earliest claim for a pool that could use a device at once.
     pub(super) fn next_pool_claim(&self, device: &LockMetadata) -> Option<Ref<Ticket>> {
         let lock = self.locks.find(device.zone, &device.key);
-        let wanting = self.first_pool_claims(device.zone).filter(|at| {
-            let ticket = self.tickets.at(*at);
-            ticket.pool_class().is_some_and(|it| self.admits_mode(lock, it.mode))
-                // Until the sweep ends, a claim that is set aside may still find enough devices.
-                && (!ticket.is_blocked_by_taint() || ticket.wanted_count() == 1 || self.is_sweeping(device.zone))
-                && self.can_use_device(ticket, device)
-        });
+        let first_claims = self.first_pool_claims(device.zone);
+        let wanting =
+            first_claims.filter(|at| self.wants_device(self.tickets.at(*at), device, lock));
         wanting.min_by_key(|at| self.tickets.at(*at).queue_key_when_connected())
     }
 
+    /// Whether a first claim could use a device at once. `lock` is the device's record, if it has one.
+    pub(super) fn wants_device(
+        &self,
+        ticket: &Ticket,
+        device: &LockMetadata,
+        lock: Option<Ref<Lock>>,
+    ) -> bool {
+        ticket.pool_class().is_some_and(|class| {
+            self.admits_mode(lock, class.mode)
+                // Until its sweep ends, a claim that is set aside may still find enough devices.
+                && (!ticket.is_blocked_by_taint() || class.count == 1 || self.is_seeking_devices(device.zone, class))
+                && self.can_use_device(ticket, device)
+        })
+    }
+
     /// The data of a lock, if it is a device in a zone where claims wait for pools.
-    fn device_in_demand(&self, zone: ZoneId, key: &[u8]) -> Option<&LockMetadata> {
+    pub(super) fn device_in_demand(&self, zone: ZoneId, key: &[u8]) -> Option<&LockMetadata> {
         self.has_pool_claims(zone)
             .then(|| self.metadata.get(zone, key))?
-            .filter(|it| !it.labels.is_empty())
+            .filter(|it| it.is_device())
     }
 
     /// Whether a claim for a pool gets this lock before `turn`, even if it is not in the queue yet.
@@ -79,35 +87,6 @@ impl Machine {
             .device_in_demand(zone, key)
             .and_then(|it| self.next_pool_claim(it));
         next.is_some_and(|at| self.tickets.at(at).queue_key_when_connected() < turn)
-    }
-
-    /// How many claims come before `turn` for a lock, if `queued` of them are in its queue. Claims for a
-    /// large pool join that queue only when the device is free.
-    pub(in crate::machine) fn count_claims_ahead(
-        &self,
-        at: Ref<Lock>,
-        turn: QueueKey,
-        queued: u64,
-    ) -> u64 {
-        let lock = self.locks.at(at);
-        let Some(device) = self.device_in_demand(lock.zone, &lock.key) else {
-            return queued;
-        };
-        let classes = self
-            .tickets
-            .classes()
-            .in_zone(lock.zone)
-            .filter(|(_, members)| {
-                let first = members.first().map(|it| self.tickets.at(it));
-                first.is_some_and(|it| !it.is_set_aside() && self.can_use_device(it, device))
-            });
-        let in_classes: usize = classes
-            .map(|(_, it)| it.count_before(turn, &self.tickets))
-            .sum();
-        let waiters = self.waiters_of_lock(lock).take(WAITERS_READ_MAX);
-        let others = waiters
-            .filter(|(it, _)| it.queue_key() < turn && (it.offered || it.pool_class().is_none()));
-        queued.max(len_to_u64(in_classes + others.count()))
     }
 
     /// The claim for a pool that keeps a lock idle, as refusals show it.

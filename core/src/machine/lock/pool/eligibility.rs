@@ -27,7 +27,7 @@ impl Machine {
                 .pool_class()
                 .is_some_and(|it| !self.is_in_pool(zone, &it.pool, key))
             || self.waits_for_thaw(ticket)
-            || self.has_booking_lost_device(ticket, key)
+            || self.has_lost_device(ticket, key)
     }
 
     pub(in crate::machine) fn has_excluded_lock(&self, ticket: &Ticket) -> bool {
@@ -48,10 +48,31 @@ impl Machine {
         ticket.is_detached() && self.shared.access(ticket.zone) == Access::Frozen
     }
 
-    /// Whether the user of a waiting booking has lost the permission for a device. Other claims end then.
-    pub(in crate::machine) fn has_booking_lost_device(&self, ticket: &Ticket, key: &[u8]) -> bool {
-        let class = ticket.pool_class().filter(|_| ticket.is_detached());
+    /// Whether a claim skips the devices for which its user loses the permission. Other claims end then.
+    fn skips_forbidden_devices(&self, ticket: &Ticket) -> bool {
+        ticket.is_detached() || self.level >= Level::VERSION_0_6
+    }
+
+    /// Whether the user of such a claim has lost the permission for a device.
+    pub(in crate::machine) fn has_lost_device(&self, ticket: &Ticket, key: &[u8]) -> bool {
+        let class = ticket
+            .pool_class()
+            .filter(|_| self.skips_forbidden_devices(ticket));
         class.is_some_and(|it| !self.may_lock(ticket.zone, &it.user, key))
+    }
+
+    /// The locks for which a waiting claim needs a permission. A claim for a pool does without the devices that
+    /// its user has lost, if enough others are left.
+    pub(in crate::machine) fn locks_needing_permission<'a>(
+        &'a self,
+        ticket: &'a Ticket,
+    ) -> impl Iterator<Item = &'a [u8]> {
+        let is_kept = |key: &&[u8]| !self.has_lost_device(ticket, key);
+        let skips = self.level >= Level::VERSION_0_6
+            && ticket.pool_class().is_some()
+            && self.candidate_lock_keys(ticket).filter(is_kept).count() >= ticket.wanted_count();
+        self.candidate_lock_keys(ticket)
+            .filter(move |key| !skips || is_kept(key))
     }
 
     /// Whether a device is in the pool of a class, and its user may take it. No server has checked that
@@ -83,24 +104,28 @@ impl Machine {
     /// after an adoption, a transfer or in a lock delay.
     pub(in crate::machine) fn on_owner_leaving_grant(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
-        if self.level < Level::VERSION_0_6 || grant.owner().is_none() {
+        if self.level < Level::VERSION_0_6
+            || grant.owner().is_none()
+            || !self.has_pool_claims(grant.zone)
+        {
             return;
         }
-        let is_of_owner = |class: &PoolClass| *class.owner == *grant.owner_name();
-        let has_skipped = self
-            .tickets
-            .classes()
-            .in_zone(grant.zone)
-            .any(|(class, _)| is_of_owner(class));
-        if has_skipped {
-            self.tickets.request_sweep(grant.zone);
-        }
+        let owner = Vec::from(grant.owner_name());
+        self.on_devices_of_grant_changed(at, |class| *class.owner == *owner);
     }
 
     /// Has the claims of a zone checked against their candidates, and against all other devices.
     pub(in crate::machine) fn on_eligibility_changed(&mut self, zone: ZoneId) {
         self.schedule_taint_review(zone);
         self.tickets.request_sweep(zone);
+    }
+
+    /// Does that in each zone with claims for pools, since level 7 changes which devices they skip.
+    pub(in crate::machine) fn review_eligibility_after_upgrade(&mut self) {
+        let zones = self.zones.keys().copied();
+        for zone in Vec::from_iter(zones.filter(|it| self.has_pool_claims(*it))) {
+            self.on_eligibility_changed(zone);
+        }
     }
 
     /// Does that in each zone whose pools or bookings are affected by a change of the configuration.
@@ -115,6 +140,25 @@ impl Machine {
         });
         for zone in Vec::from_iter(zones) {
             self.on_eligibility_changed(zone);
+            let affected = self
+                .first_pool_claims(zone)
+                .filter(|at| self.may_have_gained_devices(*at, old));
+            for at in Vec::from_iter(affected) {
+                self.tickets.request_sweep_for(at);
+            }
         }
+    }
+
+    /// Whether a change from `old` is about a claim that is set aside. That one keeps its devices again, even in
+    /// a series of whole passes.
+    fn may_have_gained_devices(&self, at: Ref<Ticket>, old: &SharedConfig) -> bool {
+        let ticket = self.tickets.at(at);
+        let user = core::str::from_utf8(self.user_name(ticket.user())).unwrap_or_default();
+        let had = old.rights();
+        let has = self.shared.rights();
+        ticket.is_blocked_by_taint()
+            && (old.access(ticket.zone) != self.shared.access(ticket.zone)
+                || had.enforcement() != has.enforcement()
+                || had.rights_of(user).ne(has.rights_of(user)))
     }
 }
