@@ -1,7 +1,7 @@
 //! The commands that make, change and end a claim on a lock.
 
 pub(crate) mod acquire;
-mod booking;
+pub(crate) mod booking;
 pub(crate) mod cancel;
 pub(crate) mod enclosing_locks;
 pub(crate) mod explain;

@@ -23,10 +23,10 @@ pub(crate) fn format_lines(view: &LockView, details: Option<&LockBody>) -> Vec<S
     let state = match &*view.holders {
         [] if !view.delays.is_empty() => "closed by a lock delay or a minimum time".to_owned(),
         [] if has_idle_workers(&body) => "workers wait for an item".to_owned(),
-        [] if waits_only_for_taints(&body) => {
+        [] if view.is_kept() && waits_only_for_taints(&body) => {
             "no holder; clients wait until a taint is removed".to_owned()
         }
-        [] if view.waiting > 0 => "no holder, but clients wait".to_owned(),
+        [] if view.is_kept() => "no holder, but clients wait".to_owned(),
         [] if !taints(&body).is_empty() => "tainted".to_owned(),
         [] => "free".to_owned(),
         [one] => format!("{}   fence {}", format_mode_or_permits(&body), one.fence),
@@ -57,7 +57,7 @@ pub(crate) fn format_lines(view: &LockView, details: Option<&LockBody>) -> Vec<S
     lines.extend(
         (1..)
             .zip(&view.waiters)
-            .map(|(position, it)| waiter_line(position, it, details)),
+            .map(|(index, it)| waiter_line(index, it, details)),
     );
     let listed = u64::try_from(view.waiters.len()).unwrap_or(u64::MAX);
     if let more @ 1.. = view.waiting.saturating_sub(listed) {
@@ -161,9 +161,15 @@ fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
     line
 }
 
-fn waiter_line(position: u64, waiter: &WaiterView, details: Option<&LockBody>) -> String {
-    let mut named = details.iter().flat_map(|it| &it.waiters);
-    let holder_name = match named.find(|it| it.ticket == waiter.ticket.to_string()) {
+/// `index` counts from 1. It stands for the position while the lock is offered, or if the server does not tell that.
+fn waiter_line(index: u64, waiter: &WaiterView, details: Option<&LockBody>) -> String {
+    let mut all = details.iter().flat_map(|it| &it.waiters);
+    let named = all.find(|it| it.ticket == waiter.ticket.to_string());
+    let position = named
+        .and_then(|it| it.claim_position)
+        .filter(|it| *it > 0)
+        .unwrap_or(index);
+    let holder_name = match named {
         Some(it) => format_holder_names(&waiter.holder, it.user.as_bytes(), it.owner.as_bytes()),
         None => terminal_safe_text(&waiter.holder),
     };
@@ -212,7 +218,7 @@ pub(crate) fn to_row(lock: &LockBody) -> [String; 5] {
         [] if !lock.lost.is_empty() => "delayed".to_owned(),
         [] if has_idle_workers(lock) => "no item".to_owned(),
         [] if is_tainted => "tainted".to_owned(),
-        [] if lock.waiting > 0 => "reserved".to_owned(),
+        [] if lock.state == "kept" => "reserved".to_owned(),
         [] => "free".to_owned(),
         _ => format_mode_or_permits(lock),
     };
@@ -248,6 +254,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
             "session": holder.session.map(SessionId::to_hex),
             "held_ms": holder.held_ms,
             "remaining_ms": holder.remaining_ms,
+            "expected_end_ms": holder.expected_end_ms(),
             "revoked_ms": holder.revoked_ms,
             "others": holder.others.iter().map(ToString::to_string).collect::<Vec<_>>(),
         });

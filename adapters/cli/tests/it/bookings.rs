@@ -46,6 +46,81 @@ fn a_booking_waits_without_a_process_and_is_cancelled_at_each_stage() {
 }
 
 #[test]
+fn an_owner_is_reminded_of_its_waiting_bookings_and_the_holder_of_who_waits() {
+    let service = lab(&["a"]);
+    service.run_line("acquire a --ttl 1d --owner ann");
+    for target in ["a", "--labels os=14"] {
+        for line in ["ls --owner bob", "release a --owner bob"] {
+            let rows = service.run_line(line);
+            service.run_line(&format!(
+                "acquire {target} --ttl 1d --owner bob --reason demo --when-free"
+            ));
+            assert_eq!(service.run_line(line), rows);
+            assert_eq!(service.notices("ls --owner ann"), "");
+            assert!(
+                service
+                    .notices("renew a --owner ann")
+                    .contains("demo waits for this lock")
+            );
+            let notice = service.notices(line);
+            assert!(notice.contains("a booking of bob waits for"), "{notice}");
+            follow_advice(&service, &notice, "Cancelled");
+        }
+    }
+}
+
+#[test]
+fn all_views_agree_on_positions_free_devices_and_expected_ends() {
+    let service = lab(&["a", "b"]);
+    let token = service.run_line("acquire a --ttl 1h");
+    service.run_line("acquire b --ttl 3d --owner ann");
+    let holder = |name: &str| service.json_values(&format!("show {name}"))[0]["holders"][0].clone();
+    assert!(holder("a")["expected_end_ms"].is_null() && holder("a")["remaining_ms"].is_u64());
+    assert_eq!(
+        holder("b")["expected_end_ms"]
+            .as_u64()
+            .map(|ms| ms / 3_600_000),
+        Some(71)
+    );
+
+    let book = |target: &str, owner: &str| {
+        service.json_values(&format!(
+            "acquire {target} --ttl 1d --owner {owner} --when-free"
+        ))[0]["position"]
+            .clone()
+    };
+    assert_eq!(
+        [
+            book("b", "bob"),
+            book("a", "bob"),
+            book("--labels os=14", "cy")
+        ],
+        [1, 1, 2]
+    );
+    let queue = service.json_values("queue");
+    let has_start = Vec::from_iter(queue.iter().map(|it| it["earliest_start_ms"].is_u64()));
+    assert_eq!(has_start, [true, false, false], "a job holds `a`");
+    for claim in &queue {
+        service.run_line(&format!(
+            "cancel {}",
+            claim["ticket"].as_str().expect("it waits")
+        ));
+    }
+
+    service.run_ok(&["release", "a", "--token", token.trim()]);
+    let _job = start(&service, "tenure lock --labels os=14 --count 2 -- true");
+    wait_until("the job is set aside", || {
+        service.run_line("queue").contains("long-lease")
+    });
+    let rows = service.run_line("ls --labels os=14");
+    assert!(
+        rows.contains("free") && !rows.contains("reserved"),
+        "{rows}"
+    );
+    assert!(service.run_line("show a").starts_with("a   free"));
+}
+
+#[test]
 fn options_that_do_not_fit_are_refused_with_their_cause() {
     let service = Service::start();
     for (line, cause) in [

@@ -1,15 +1,19 @@
-//! `acquire --when-free`: a booking that waits without a process.
+//! `acquire --when-free`: a booking that waits without a process, and the reminders of it.
 
-use crate::args::{AcquireArgs, Ttl};
+use crate::args::{AcquireArgs, ServiceArgs, Ttl};
 use crate::commands::claim::acquire::build_acquire_request;
-use crate::connect::native_client::connect_client;
+use crate::connect::http::{self, percent_encode};
+use crate::connect::native_client::{NOTICE_DELAY, connect_client};
 use crate::output::client_errors::not_acquired_error;
 use crate::output::exit::{Code, Exit};
 use crate::output::grant::print_grant;
+use crate::output::lock_fields::format_json_lock_name;
 use crate::output::print::{OutputFormat, print_line};
+use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::text::{format_ordinal, join_with};
 use serde_json::json;
 use tenure_client::{Booking, Error, codes};
+use tenure_rt::clock;
 use tenure_server::console::shell_quote::quote;
 
 pub(super) async fn book_when_free(args: &AcquireArgs) -> Result<(), Exit> {
@@ -53,6 +57,34 @@ pub(super) async fn book_when_free(args: &AcquireArgs) -> Result<(), Exit> {
         Err(error) => {
             Err(not_acquired_error(&client, &error, Some(&args.claim.claimed_locks())).await)
         }
+    }
+}
+
+/// Reminds an owner of its waiting bookings, which would otherwise begin unseen. Only HTTP lists them, so this says
+/// nothing if its port is out of reach, or if the servers predate version 0.6.
+pub(crate) async fn mention_waiting_bookings(service: &ServiceArgs, owner: &str) {
+    let fetch = async {
+        let path = http::zone_path(
+            service,
+            &format!("tickets?booked_by={}", percent_encode(owner)),
+        )
+        .await;
+        http::get(service, &path).await
+    };
+    let Some(Ok(page)) = clock::timeout(NOTICE_DELAY, Box::pin(fetch)).await else {
+        return;
+    };
+    for booking in array_or_empty(&page["tickets"]) {
+        let target = match booking["labels"].is_string() {
+            true => format!("the pool {}", safe_json_text(&booking["labels"])),
+            false => format_json_lock_name(booking["locks"][0].as_str().unwrap_or_default()),
+        };
+        eprintln!(
+            "tenure: a booking of {} waits for {target}, at position {}. To cancel it: tenure cancel {}",
+            safe_json_text(&booking["owner"]),
+            booking["position"],
+            safe_json_text(&booking["ticket"])
+        );
     }
 }
 

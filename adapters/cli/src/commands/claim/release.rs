@@ -1,6 +1,7 @@
 //! `release`: releases a lock, or transfers it to a waiting claim.
 
 use crate::args::ReleaseArgs;
+use crate::commands::claim::booking::mention_waiting_bookings;
 use crate::commands::claim::explain::print_dry_run;
 use crate::commands::claim::grant_proof::{GrantRequest, describe_not_owned, send_with_proof};
 use crate::connect::lock_loss_reason;
@@ -15,6 +16,18 @@ use tenure_client::{Client, ClientRequest, EventQuery, Key, Proof, Scope, Ticket
 use tenure_server::console::shell_quote;
 
 pub(crate) async fn release(release: &ReleaseArgs) -> Result<(), Exit> {
+    let result = release_grant(release).await;
+    let has_reached_service = result
+        .as_ref()
+        .err()
+        .is_none_or(|exit| exit.code == Code::Lost);
+    if let Some(owner) = release.grant.owner.as_ref().filter(|_| has_reached_service) {
+        mention_waiting_bookings(&release.service, owner).await;
+    }
+    result
+}
+
+async fn release_grant(release: &ReleaseArgs) -> Result<(), Exit> {
     let send = async |client: &Client, proof| send_release(release, client, proof).await;
     let sent = send_with_proof(&release.grant, &release.service, send).await?;
     let GrantRequest::NotOwned { other_holder } = sent else {

@@ -6,13 +6,16 @@ use crate::args::{
 };
 use crate::commands::claim::explain::print_dry_run;
 use crate::commands::claim::grant_proof::{GrantRequest, describe_not_owned, send_with_proof};
+use crate::connect::native_client::NOTICE_DELAY;
 use crate::output::client_errors::{not_acquired_error, token_request_result};
 use crate::output::duration::to_millis;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::grant::{print_conversion, print_grant, print_renewal};
 use clap::Args;
 use std::time::Duration;
-use tenure_client::{Client, ClientRequest, LockSet, Part, Proof, Verify, codes};
+use tenure_client::{Client, ClientRequest, Key, LockSet, Part, Proof, Verify, codes};
+use tenure_rt::clock;
 
 /// The arguments of `renew`.
 #[derive(Debug, Args)]
@@ -119,7 +122,27 @@ async fn send_renewal(renew: &RenewArgs, client: &Client, proof: Proof) -> Resul
             "the lock was not shortened, because another client renewed it at the same time",
         ));
     }
-    print_renewal(&renew.grant.name, &renewal, renew.view.output)
+    print_renewal(&renew.grant.name, &renewal, renew.view.output)?;
+    if renew.grant.owner.is_some() && !renew.shorten {
+        mention_waiting_claims(client, &renew.grant.name).await;
+    }
+    Ok(())
+}
+
+/// Tells a person who extends a booking that others wait for its end.
+async fn mention_waiting_claims(client: &Client, name: &Key) {
+    if let Some(Ok(seen)) = clock::timeout(NOTICE_DELAY, client.inspect(name.clone())).await
+        && let Some(first) = seen.value.waiters.first()
+    {
+        let others = match seen.value.waiting - 1 {
+            0 => String::new(),
+            count => format!(", and {count} more after it"),
+        };
+        eprintln!(
+            "tenure: {} waits for this lock{others}",
+            terminal_safe_text(&first.holder)
+        );
+    }
 }
 
 /// Converts the lock. If the claim wants more than it has, it gets a new grant, whose token is

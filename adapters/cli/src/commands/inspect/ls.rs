@@ -1,6 +1,7 @@
 //! `ls`: lists the locks with holders or waiting clients.
 
 use crate::args::{LsArgs, ShowReservedArgs};
+use crate::commands::claim::booking::mention_waiting_bookings;
 use crate::commands::tainted_prefixes;
 use crate::connect::all_zones::{ALL_ZONES, print_list};
 use crate::connect::native_client::{await_with_slow_notice, connect_client};
@@ -69,9 +70,13 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
         }
         match page.locks.last().filter(|_| rows_max > 0) {
             Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),
-            Some(_) | None => return Ok(()),
+            Some(_) | None => break,
         }
     }
+    if let Some(owner) = &held_by.owner {
+        mention_waiting_bookings(&ls.view.service, owner).await;
+    }
+    Ok(())
 }
 
 async fn list_locks_of_all_zones(ls: &LsArgs, rows_max: usize) -> Result<(), Exit> {

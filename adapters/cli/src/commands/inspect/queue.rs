@@ -59,7 +59,33 @@ pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
         "" => String::new(),
         prefix => format!("prefix={}", percent_encode(prefix)),
     };
-    print_all_pages("tickets", &filter, &queue.view, head, row).await?;
+    if rows_have_users() {
+        let head = [
+            "TICKET",
+            "POSITION",
+            "WAITS",
+            "STARTS IN",
+            "CLIENT",
+            "LOCKS",
+            "BLOCKED BY",
+        ];
+        let full_row = |one: &Value| {
+            let [id, waits, client, locks, by] = row(one);
+            let start = format_optional_duration(one["earliest_start_ms"].as_u64());
+            [
+                id,
+                one["position"].to_string(),
+                waits,
+                start,
+                client,
+                locks,
+                by,
+            ]
+        };
+        print_all_pages("tickets", &filter, &queue.view, head, full_row).await?;
+    } else {
+        print_all_pages("tickets", &filter, &queue.view, head, row).await?;
+    }
     print_work_queue_hint(queue).await
 }
 

@@ -10,12 +10,25 @@ fn notes_its_lock() -> String {
 
 #[test]
 fn waiting_jobs_skip_a_broken_device_and_get_it_after_its_repair() {
-    let [setup, label, job, book, pair, nested, taint, repair, look] = blocks("device-pool.md");
+    let [
+        setup,
+        label,
+        job,
+        book,
+        pair,
+        nested,
+        taint,
+        repair,
+        reset,
+        look,
+    ] = blocks("device-pool.md");
     let site = Site::behind_firewall(&setup);
     let test = notes_its_lock();
     site.install("test.sh", &format!("({test}) && exit\n{taint}exit 1"));
     site.install("repair.sh", &test);
     site.run(&label);
+    site.install("reset.sh", "exit 4");
+    site.start("reset", &reset).expect_exit(4);
     site.run("tenure label dev/3 kind=ios; tenure label dev/1 os=14");
     let unlucky = site.start("a", &job);
     site.wait_until_started(1);
@@ -56,7 +69,7 @@ fn waiting_jobs_skip_a_broken_device_and_get_it_after_its_repair() {
 
 #[test]
 fn a_failing_job_and_its_repair_leave_the_taint_of_an_operator() {
-    let [setup, label, job, _, _, _, taint, repair, _] = blocks("device-pool.md");
+    let [setup, label, job, _, _, _, taint, repair, _, _] = blocks("device-pool.md");
     let mut site = Site::behind_firewall(&setup);
     site.add_users("tenure user add ops --allow 'force dev/*'");
     let operate = |line| site.start_as(1, "ops", line).expect_exit(0);
@@ -94,7 +107,7 @@ fn a_failing_job_and_its_repair_leave_the_taint_of_an_operator() {
 
 #[test]
 fn a_job_for_two_devices_waits_for_bookings_and_leaves_none_behind() {
-    let [setup, label, job, book, pair, _, _, _, _] = blocks("device-pool.md");
+    let [setup, label, job, book, pair, _, _, _, _, _] = blocks("device-pool.md");
     let [.., release, _, _, _] = blocks::<8>("book-an-environment.md");
     let site = Site::behind_firewall(&setup);
     let release = |device| {
@@ -129,7 +142,7 @@ fn a_job_for_two_devices_waits_for_bookings_and_leaves_none_behind() {
 
 #[test]
 fn a_job_that_waits_for_a_named_lock_takes_no_device_and_a_cancelled_one_frees_both() {
-    let [setup, label, _, _, _, nested, _, _, _] = blocks("device-pool.md");
+    let [setup, label, _, _, _, nested, _, _, _, _] = blocks("device-pool.md");
     let site = Site::behind_firewall(&setup);
     site.install("test.sh", &notes_its_lock());
     site.run(&label);
