@@ -149,3 +149,38 @@ test("views name the job for which a free device is kept, and a late cancellatio
   await confirm("Cancel the booking", "this booking no longer waits");
   await card("Your bookings", /dev\/4 camera.*until/).waitFor();
 });
+
+test("each end that Bob did not ask for is on his first page, with its reason", async () => {
+  await post("ci", "locks/staging/7:label", { set: "env=spare" });
+  const held = ["staging/5", "staging/6", "staging/7"];
+  await Promise.all(held.map((lock) => post("ann", `locks/${lock}`, { ttl: "1d", owner: "ann" })));
+  const book = (path, form) => post("bob", path, { owner: "bob", detached: true, ttl: "1d", ...form });
+  await book("locks/staging/5", { holder: "overnight", ttl: "500ms" });
+  const cancelled = await book("locks/staging/6", { holder: "preview" });
+  await book("locks", { holder: "smoke", labels: "env=spare", any: "first" });
+  await book("locks/staging/7", { holder: "upgrade" });
+  await server.ask("DELETE", `/v1/tickets/${cancelled.ticket}`, {}, users.rita);
+  await book("locks/staging/6", { holder: "impatient", wait: "500ms" });
+  const withdrawn = await book("locks", { holder: "withdrawn", labels: "rack=r0", any: "first" });
+  await server.ask("DELETE", `/v1/tickets/${withdrawn.ticket}`, {}, users.bob);
+  for (const lock of ["staging/5", "staging/7"]) await server.ask("DELETE", `/v1/locks/${lock}?owner=ann`, {}, users.ann);
+  await until(async () => (await read("locks/staging/5")).state === "free" && (await read("locks/staging/6")).waiting === 0);
+  await openAs("bob");
+  for (const text of [/overnight.*expired after/, /preview.*cancelled by rita/, /upgrade.*refused.*owner/, /impatient.*timed out/]) await card("Your bookings", text).waitFor();
+  assert.equal(await card("Your bookings", "withdrawn").count(), 0);
+  await expectAccessible();
+  await page.getByRole("button", { name: /^Dismiss all/ }).click();
+  await card("Your bookings", "overnight").waitFor({ state: "detached" });
+});
+
+test("a job has no end, a booking behind it no start, and the first page shows each kind of device", async () => {
+  await Promise.all([13, 14].map((number) => post("ci", `locks/dev/${number}:label`, { set: `kind=ios, os=17, rack=r${number - 9}` })));
+  await post("ci", "locks/dev/13", { holder: "soak-test", ttl: "10m" });
+  await post("bob", "locks/dev/13", { owner: "bob", holder: "layout", detached: true, ttl: "1h" });
+  await card("Free devices", /kind=ios 1 of 2 free/).waitFor();
+  await card("Your bookings", /layout.*earliest start unknown/).waitFor();
+  await show("pools?labels=kind=ios");
+  await row("Devices", /soak-test.*the job ends · running for/).waitFor();
+  await show("waits");
+  await page.locator(".graph", { hasText: "set aside: wants 2 of" }).waitFor();
+});

@@ -25,12 +25,12 @@ export function partiesOf(tickets) {
     blocker.keeps.add(waiter);
     waiter.waits.push({ of: blocker, lock });
   };
-  for (const { ticket, holder, user, owner, session, locks, limit, pool, blocked_by: by, waiting_ms: ms } of tickets) {
+  for (const { ticket, holder, user, owner, session, locks, limit, pool, count, set_aside: setAside, blocked_by: by, waiting_ms: ms } of tickets) {
     // A client without a session is identified by its name and user. If two clients have the same and
     // one blocks the other, they are two parties.
     const id = idOf({ holder, user, session });
     const isBoth = blockers.has(id) && !by.some((other) => idOf(other) === id);
-    const waiter = Object.assign(party(isBoth ? id : `ticket ${ticket}`, holder), { user, owner });
+    const waiter = Object.assign(party(isBoth ? id : `ticket ${ticket}`, holder), { user, owner, wanted: count, isSetAside: Boolean(setAside) });
     waiter.ms = Math.max(waiter.ms, ms);
     const full = limit ? party(`limit ${limit.name} ${limit.pairs}`, `limit ${limit.name}`) : pool && party(`pool ${pool.title}`, `pool ${pool.title}`);
     if (full) {

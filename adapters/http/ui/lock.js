@@ -13,7 +13,7 @@ import { Client, ClientName, Name, Table, Trouble } from "./parts.js";
 import { CancelButton, HolderActions } from "./views/locks/actions.js";
 import { describeEnd, LockState, timeLeft } from "./views/locks/describe.js";
 import { FolderTrail } from "./views/locks/folders.js";
-import { describeDelay, statusOf } from "./views/pools/status.js";
+import { describeDelay } from "./views/pools/status.js";
 import { BookButton } from "./views/sharing/booking.js";
 import { RepairButton, taintsOf, TaintText, useTaintOrigins } from "./views/sharing/taints.js";
 import { describeStart } from "./views/sharing/waiting-booking.js";
@@ -34,7 +34,7 @@ export function Lock({ name: lock, params }) {
       <${Trouble} told=${told} />
       ${body && html`
         <div class="page-head">
-          <p class="verdict"><${LockState} lock=${statusOf(body, tickets) === "free" ? { state: "free" } : body} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
+          <p class="verdict"><${LockState} lock=${body} /> <span class="soft">· ${body.waiting > 0 ? `${body.waiting} waiting` : "no client waits"}</span></p>
           <${RepairButton} lock=${body} openDialog=${openDialog} />
           <${BookButton} devices=${[body]} tickets=${tickets} kind="primary" openDialog=${openDialog} />
         </div>
@@ -83,7 +83,7 @@ function Holders({ lock, holders, lost, answeredAt, grown, openDialog }) {
     ["Fence", ({ fence }) => html`<code>${fence}</code>`, "num"],
     ["Since", (holder) => html`<${Since} lock=${lock} holder=${holder} answeredAt=${answeredAt} isOnly=${holders.length === 1} />`, "num"],
     ["Held for", ({ held_ms: held }) => about(held + grown), "num"],
-    holders.some(({ owner }) => owner) ? ["Until", (holder) => describeEnd(holder, grown)] : ["Ends in", (holder) => timeLeft(holder, grown), "num"],
+    holders.some(({ owner }) => owner) ? ["Until", (holder) => describeEnd(holder, grown)] : ["Lease left", (holder) => timeLeft(holder, grown), "num"],
     holders.some(({ session }) => session) && ["Session", ({ session }) => session && html`<code title=${session}>…${session.slice(-8)}</code>`],
     ["", (holder) => html`<${HolderActions} lock=${lock} holder=${holder} openDialog=${openDialog} />`, "act"],
   ];
@@ -106,9 +106,9 @@ function Since({ lock, holder, answeredAt, isOnly }) {
 
 function Line({ body, claims, grown, openDialog }) {
   const tickets = claims.body?.tickets;
-  const waiters = body.waiters.map((waiter, before) => ({ ...tickets?.find(({ ticket }) => ticket === waiter.ticket), ...waiter, place: before + 1 }));
+  const waiters = body.waiters.map((waiter, before) => ({ ...tickets?.find(({ ticket }) => ticket === waiter.ticket), ...waiter, place: waiter.claim_position || before + 1 }));
   const columns = [
-    ["Position", ({ place }) => place, "fit"],
+    ["Position", ({ place, set_aside: reason }) => !reason && place, "fit"],
     ["Client", (waiter) => html`<${Client} ...${waiter} text=${waiter.holder} />${describeDelay(waiter) && html` <span class="warning">${describeDelay(waiter)}</span>`}`, "main"],
     waiters.some(({ detached }) => detached) && ["Earliest start", (waiter) => describeStart(waiter, claims.elapsedMs)],
     ["Mode", sharing],

@@ -116,7 +116,8 @@ function textsOf(parties, grown) {
   const name = others.length ? count(parties.length, "more", "more") : clientTitle({ ...party, holder: party.name });
   if (limit) return { name, how, what: `${limit.used} of ${limit.max} in use: ${describeValues(limit.pairs)}`, href: limitRoute(limit.name) };
   const { pool, lock } = party.pool ? party : (wait?.of ?? {});
-  if (pool) return { name, how, what: party.pool ? pool.state : `wants a device of the pool ${pool.title}`, href: pool.labels ? poolRoute(pool.labels) : lockRoute(lock) };
+  const demand = `${party.isSetAside ? "set aside: " : ""}wants ${party.wanted > 1 ? party.wanted : "a device"}`;
+  if (pool) return { name, how, what: party.pool ? pool.commonState : `${demand} of the pool ${pool.title}`, href: pool.labels ? poolRoute(pool.labels) : lockRoute(lock) };
   const awaited = wait?.of.limit;
   if (awaited) return { name, how, what: `wants a permit of ${awaited.name}`, href: limitRoute(awaited.name) };
   const what = wait ? `wants ${describe(wait.lock)}` : `has ${[...party.has].map(describe).join(", ")}`;

@@ -7,6 +7,7 @@ import { now, useAsk, useLive } from "../live.js";
  * @typedef {{ mode: string, permits?: number, capacity?: number }} Mode
  * @typedef {Mode & {
  *   holder: string, user?: string, owner?: string, fence: number, held_ms: number, remaining_ms: number | null, revoked_ms?: number,
+ *   expected_end_ms?: number,
  * }} Holder
  * @typedef {Mode & { holder: string, ticket: string, waiting_ms: number, tainted?: boolean }} Waiter
  * @typedef {{ prefix: string, taints: string }} TaintedPrefix
@@ -18,7 +19,7 @@ import { now, useAsk, useLive } from "../live.js";
  * @typedef {{ locks: Lock[], cursor?: string }} LockPage
  *
  * @typedef {{ name: string, pairs?: string, max: number, used: number }} FullLimit
- * @typedef {{ labels?: string, title: string, state: string, isMostlyTainted: boolean }} Pool The page adds it to a claim for any of several locks.
+ * @typedef {{ labels?: string, title: string, state: string, commonState: string, isMostlyTainted: boolean }} Pool The page adds it to a claim for any of several locks.
  * @typedef {Waiter & {
  *   locks: string[], user?: string, session?: string, limit?: FullLimit, count?: number, tainted_locks?: string[], pool?: Pool,
  *   blocked_by: (Client & { lock: string, fence?: number })[], position: number, owner?: string, labels?: string,

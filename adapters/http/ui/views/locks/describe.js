@@ -49,13 +49,14 @@ export function describeTaints({ written, tainted_prefix: inherited }) {
 export const timeLeft = ({ remaining_ms: left }, elapsedMs) => (left === null ? "never" : about(Math.max(0, left - elapsedMs)));
 
 /**
- * The same as a time of day.
+ * When people can expect the lock back. For a job that is unknown.
  * @param {Holder} holder
  * @param {number} elapsedMs
  */
 export function describeEnd(holder, elapsedMs) {
-  if (holder.remaining_ms === null) return "it is released";
-  const left = holder.remaining_ms - elapsedMs;
+  if (holder.remaining_ms === null && holder.revoked_ms === undefined) return "it is released";
+  if (holder.expected_end_ms === undefined) return html`<span class="whole">the job ends</span> <span class="soft whole">· running for ${about(holder.held_ms + elapsedMs)}</span>`;
+  const left = holder.expected_end_ms - elapsedMs;
   const unit = left > DAY ? HOUR : left > MINUTE ? MINUTE : 1;
   return html`<span class="whole">${dayAndTime(now() + left)}</span> <span class="soft whole">· in ${span(Math.round(left / unit) * unit)}</span>`;
 }

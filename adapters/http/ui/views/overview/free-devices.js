@@ -17,7 +17,7 @@ export function FreeDevices({ tickets, openDialog }) {
   const { locks: all = [], cursor } = answer.body ?? {};
   const cards = mainPools(groupByLabel(all)).map(({ label, locks }) => {
     const devices = all.filter(({ lock }) => locks.has(lock));
-    const free = devices.filter((device) => statusOf(device, tickets) === "free");
+    const free = devices.filter((device) => statusOf(device) === "free");
     return html`<li key=${label}>
       <p><a class="name" href=${poolRoute(label)}>${poolTitle(label)}</a><br /> <strong>${number(free.length)}</strong> of ${number(devices.length)}${cursor && "+"} free</p>
       <${BookButton} devices=${devices} labels=${label} tickets=${tickets} openDialog=${openDialog} />

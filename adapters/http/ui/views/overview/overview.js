@@ -56,6 +56,7 @@ export function Overview({ servers, groups, me, hasPools, params }) {
     queues.body?.hasAny && figure("Stuck items", sumOf(stuck, "items"), "warning", "queues", inQueues(stuck)),
     health && figure("Server problems", health.wrong.length, "danger", "cluster", `among ${count(health.servers.length, "server")}${ofGroup(groups?.own)}`),
   ];
+  const repeatsSection = waits.length > 0 && figures.filter(Boolean).length === 1;
   return html`
     <div class="page-head">
       <h1>Overview</h1>
@@ -68,7 +69,7 @@ export function Overview({ servers, groups, me, hasPools, params }) {
     <div class="sections">${hasPools && html`<${FreeDevices} tickets=${blocked} openDialog=${openDialog} />`}</div>
     ${unfinished && html`<${Trouble} told=${unfinished} />`}
     ${!answers.length && html`<${Empty}>You may not read any lock in this zone. An admin can allow it with <code>tenure user allow</code>.<//>`}
-    ${answers.length > 0 && !unfinished && html`<div class="summary"><${Figures} figures=${figures} /></div>`}
+    ${answers.length > 0 && !unfinished && !repeatsSection && html`<div class="summary"><${Figures} figures=${figures} /></div>`}
     ${answers.some(({ body }) => body?.hasMore) && html`<p class="notice">There may be more. This page reads at most ${number(PAGE_MAX)} waiting claims, limits, values of limits and queues.</p>`}
     <${Section} title="Long waits" rows=${waits} view="waits" note="A claim has waited for ${about(LONG_WAIT_MS)} or more.">
       <${LongWaits} waits=${waits.slice(0, ROWS_SHOWN)} elapsedMs=${claims.elapsedMs} />

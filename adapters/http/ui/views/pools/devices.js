@@ -37,13 +37,13 @@ export function Devices({ labels, params }) {
   const origins = useTaintOrigins({ labels }, devices.flatMap((device) => taintsOf(device)));
   const [dialog, openDialog] = useDialog();
   /** @param {Status} status */
-  const total = (status) => number(devices.filter((device) => statusOf(device, claims) === status).length);
+  const total = (status) => number(devices.filter((device) => statusOf(device) === status).length);
   /** @param {Lock} device */
   const otherLabels = ({ written }) => [...pairsOf(written?.labels ?? "")].map(([name, value]) => `${name}=${plainValue(value)}`).filter((label) => label !== poolTitle(labels));
   /** @type {Column<Lock>[]} */
   const columns = [
     ["Device", ({ lock }) => html`<${LockLink} lock=${lock} />`, "main"],
-    ["State", (device) => html`<${State} kind=${SYMBOLS[statusOf(device, claims)]}>${statusOf(device, claims)}<//>`, "fit bare corner"],
+    ["State", (device) => html`<${State} kind=${SYMBOLS[statusOf(device)]}>${statusOf(device)}<//>`, "fit bare corner"],
     devices.some((device) => otherLabels(device).length) && ["Labels", (device) => otherLabels(device).map((label) => html`<code>${label}</code> `), "bare labels"],
     ["Who and why", (device) => html`${describeUse(device, claims, elapsedMs)}
       ${taintsOf(device).map((taint) => html`<div><${TaintText} taint=${taint} origins=${origins} /></div>`)}`, "bare reason"],
@@ -83,7 +83,7 @@ export function Devices({ labels, params }) {
 function describeUse(device, claims, elapsedMs) {
   const keeper = device.state === "kept" && claims.find(({ kept_locks: kept }) => kept?.includes(device.lock));
   if (keeper) return html`for <${Client} ...${keeper} />, which needs ${count(keeper.count ?? 1, "device")}`;
-  return statusOf(device, claims) !== "free" && describeHolders(device, elapsedMs);
+  return statusOf(device) !== "free" && describeHolders(device, elapsedMs);
 }
 
 /** @param {{ jobs: Ticket[], elapsedMs: number, openDialog: import("../../common/hooks.js").OpenDialog }} props */

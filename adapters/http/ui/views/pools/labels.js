@@ -45,16 +45,23 @@ export function groupByLabel(locks) {
 }
 
 /**
- * The largest pools, without those whose devices are all in larger ones, such as the racks of a lab.
+ * The pools that divide the devices by kind. All values of one name come together, so that no kind is missing.
  * @param {ReturnType<typeof groupByLabel>} pools
  */
 export function mainPools(pools) {
+  /** @type {(group: typeof pools) => number} */
+  const deviceCount = (group) => group.reduce((sum, { locks }) => sum + locks.size, 0);
+  /** @type {(group: typeof pools) => number} */
+  const isSmall = (group) => Number(group.length <= MAIN_POOLS_MAX);
+  // Of two names that cover as many devices, the one with the largest pool comes first: kinds are more uneven than racks.
+  const groups = [...Map.groupBy(pools, ({ name }) => name).values()].sort((a, b) => isSmall(b) - isSmall(a) || deviceCount(b) - deviceCount(a));
   /** @type {typeof pools} */
   const main = [];
-  for (const pool of pools) {
-    if (main.length < MAIN_POOLS_MAX && [...pool.locks].some((lock) => !main.some(({ locks }) => locks.has(lock)))) main.push(pool);
+  for (const group of groups) {
+    const hasNewDevice = group.some((pool) => [...pool.locks].some((lock) => !main.some(({ locks }) => locks.has(lock))));
+    if (hasNewDevice) main.push(...group);
   }
-  return main;
+  return main.slice(0, MAIN_POOLS_MAX);
 }
 
 /**
@@ -76,8 +83,12 @@ export async function addPools(tickets, request) {
     const [reason, ...others] = new Set(tainted.map((lock) => taints.get(lock)).filter(Boolean));
     const why = reason ? `: ${reason}${others.length ? ", …" : ""}` : "";
     const size = pools.find(({ label }) => label === ticket.labels)?.locks.size ?? candidates.length;
-    const causes = [tainted.length > 0 && `${tainted.length} of ${size} tainted${why}`, describeDelay(ticket)];
-    const state = causes.filter(Boolean).join("; ") || "too few are free";
-    ticket.pool = { labels, title: labels ? poolTitle(labels) : `of ${lockTitle(candidates[0])}`, state, isMostlyTainted: 2 * tainted.length >= size };
+    const tainting = tainted.length > 0 && `${tainted.length} of ${size} tainted${why}`;
+    /** @param {string} delay */
+    const describe = (delay) => [tainting, delay].filter(Boolean).join("; ") || "too few are free";
+    const title = labels ? poolTitle(labels) : `of ${lockTitle(candidates[0])}`;
+    // Why one claim is set aside says nothing about the pool.
+    const commonState = describe(ticket.set_aside ? "" : describeDelay(ticket));
+    ticket.pool = { labels, title, state: describe(describeDelay(ticket)), commonState, isMostlyTainted: 2 * tainted.length >= size };
   }
 }

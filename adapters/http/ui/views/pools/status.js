@@ -15,13 +15,12 @@ const SET_ASIDE_REASONS = {
 };
 
 /**
- * A device counts as tainted also while a client holds it, and as taken in its lock delay. Claims that are set aside do not keep it.
- * @type {(lock: Lock, tickets: Ticket[]) => Status}
+ * A device counts as tainted also while a client holds it, and as taken in its lock delay.
+ * @type {(lock: Lock) => Status}
  */
-export function statusOf({ state, waiters, written, tainted_prefix: inherited }, tickets) {
+export function statusOf({ state, written, tainted_prefix: inherited }) {
   if (written?.taints || inherited) return "tainted";
-  if (state !== "kept") return state === "free" ? "free" : "taken";
-  return waiters.every((waiter) => waiter.tainted || tickets.find(({ ticket }) => ticket === waiter.ticket)?.set_aside) ? "free" : "kept";
+  return state === "free" || state === "kept" ? state : "taken";
 }
 
 /** @param {Partial<Ticket>} ticket The result is empty if the claim only waits for its turn. */

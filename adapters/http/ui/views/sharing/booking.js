@@ -38,7 +38,7 @@ const mayBook = (lock) => !describeTaints(lock) && isPermitted("lock", lock.lock
 export function BookButton({ devices, labels, tickets, ...props }) {
   const lock = labels ? undefined : devices[0].lock;
   const candidates = devices.filter((device) => mayBook(device) && !device.holders.some(isOwnBooking));
-  const isTaken = !candidates.some((device) => statusOf(device, tickets) === "free");
+  const isTaken = !candidates.some((device) => statusOf(device) === "free");
   const own = tickets.find((ticket) => isOwnWaitingBooking(ticket) && (ticket.labels ? poolTitle(ticket.labels) === poolTitle(labels ?? "") : ticket.locks[0] === lock));
   if (own) return html`<span class="warning own-position">Your position: ${own.position}</span>`;
   const label = isTaken ? "Book when free" : labels ? "Book any device" : "Book";
@@ -119,7 +119,11 @@ function RenewDialog({ lock, holder, shorten = false, onClose }) {
   };
   /** @type {(reason: string, problem: Problem) => string} */
   const describeRefusal = (reason, { code }) => `${refusal}: ${code === "not-held" ? "this booking has ended. Book the system again" : reason}.`;
-  return html`<${ActionDialog} title=${html`${verb} <${LockName} lock=${lock} />`} effect="Your booking “${holder.holder}” ends in ${span(holder.remaining_ms ?? 0)}."
+  /** @type {import("../../common/api.js").Answer<Lock>} */
+  const { body } = useAnswer(addressOf(lock));
+  const [next] = body?.waiters ?? [];
+  const others = body && next ? ` ${count(body.waiting, "claim waits", "claims wait")} for it. Next is “${next.holder}”${next.user ? ` (user ${next.user})` : ""}.` : "";
+  return html`<${ActionDialog} title=${html`${verb} <${LockName} lock=${lock} />`} effect="Your booking “${holder.holder}” ends in ${span(holder.remaining_ms ?? 0)}.${others}"
       confirmLabel=${verb} perform=${perform} describeRefusal=${describeRefusal} whereToCheck=${WHERE_TO_CHECK} onClose=${onClose}>
     ${shorten ? html`<${EndInput} label="End in" maxMs=${holder.remaining_ms} />` : html`<${EndInput} label="By" baseMs=${holder.remaining_ms} />`}
   <//>`;
