@@ -16,6 +16,6 @@ fn each_part_gives_a_figure_for_each_goal() {
     let report = lines.join("\n");
     let goals = ["5:", "0:", "100:", "3:", "2:", "2000:", "1.5:", "12:"];
     let counts = goals.map(|goal| report.matches(&format!("at most {goal}")).count());
-    assert_eq!(counts, [4, 5, 1, 4, 8, 2, 1, 1], "{report}");
+    assert_eq!(counts, [4, 5, 1, 6, 8, 2, 1, 1], "{report}");
     assert!(!report.contains("NaN"), "{report}");
 }

@@ -6,6 +6,7 @@ mod connection;
 mod crowd;
 mod groups;
 mod growth;
+mod lab;
 mod light_client;
 mod longest_round;
 mod neighbours;
@@ -34,6 +35,8 @@ enum Part {
     Groups,
     /// Clients that connect at once over TLS, beside clients that hold locks
     Crowd,
+    /// Tries in one pool, while the devices of another change their labels
+    Lab,
 }
 
 /// Measures whether a request or a tenant can stall real servers
@@ -44,7 +47,7 @@ enum Part {
 #[command(name = "cargo stalls")]
 pub(crate) struct Options {
     /// The parts to run
-    #[arg(value_enum, default_values = ["rounds", "neighbours", "growth", "groups", "crowd"])]
+    #[arg(value_enum, default_values = ["rounds", "neighbours", "growth", "groups", "crowd", "lab"])]
     parts: Vec<Part>,
     /// Held locks. All other sizes of the state are in proportion
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
@@ -114,6 +117,9 @@ pub(crate) fn run(options: &Options, print: Print<'_>) {
     }
     if has(Part::Crowd) {
         crowd::run(options, print);
+    }
+    if has(Part::Lab) {
+        lab::run(options, print);
     }
 }
 
