@@ -162,7 +162,10 @@ async fn cancel_running_move(sim: &Simulation) {
         let id = running.id();
         let source = shared.directory().servers_of(running.source()).first();
         let source = source.filter(|_| running.has_begun() && sim.chance(500_000));
-        let host = Host::of(sim, source.map_or(server, address_of));
+        // A founder answers no operator before its node has started.
+        let source = source.map(address_of);
+        let source = source.filter(|it| sim.world().servers[*it].config.is_some());
+        let host = Host::of(sim, source.unwrap_or(server));
         let node = host.clone();
         host.execute(SECOND, async move { groups::cancel_move(&node, id).await })
             .await;
