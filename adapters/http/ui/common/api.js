@@ -9,7 +9,7 @@ import { now, useAsk, useLive } from "../live.js";
  *   holder: string, user?: string, owner?: string, fence: number, held_ms: number, remaining_ms: number | null, revoked_ms?: number,
  *   expected_end_ms?: number,
  * }} Holder
- * @typedef {Mode & { holder: string, ticket: string, waiting_ms: number, tainted?: boolean }} Waiter
+ * @typedef {Mode & { holder: string, user?: string, ticket: string, waiting_ms: number, tainted?: boolean }} Waiter
  * @typedef {{ prefix: string, taints: string }} TaintedPrefix
  * @typedef {{
  *   lock: string, state: string, holders: Holder[], waiters: Waiter[], waiting: number,
