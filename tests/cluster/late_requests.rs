@@ -60,14 +60,16 @@ fn capture_push(server: SocketAddr) -> Vec<u8> {
     let address = proxy.local_addr().expect("it is bound").to_string();
     let mut push = Command::new(tenure());
     push.args(["push", "mails", "--data", "letter", "--endpoints", &address]);
-    let _push = Process::start(&mut push);
+    let client = Process::start(&mut push);
     let (near, _) = proxy.accept().expect("the client connects");
     let far = TcpStream::connect(server).expect("it listens");
     thread::scope(|scope| {
         scope.spawn(|| copy_until(&far, Some(&near), LATE));
         copy_until(&near, Some(&far), PUSH);
     });
-    copy_until(&near, None, PUSH)
+    let held = copy_until(&near, None, PUSH);
+    drop(client); // once the proxy is gone, it would push at a server that it has learned of
+    held
 }
 
 #[test]
