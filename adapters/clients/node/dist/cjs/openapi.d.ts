@@ -403,6 +403,11 @@ export interface components {
             remaining_ms: number | null;
             /**
              * Format: uint64
+             * @description The same for a grant that has an `owner`, over six hours left, or a revocation. Absent for a job, which renews its lease.
+             */
+            expected_end_ms?: number | null;
+            /**
+             * Format: uint64
              * @description An operator has revoked the grant, and it ends after this time.
              */
             revoked_ms?: number | null;
@@ -449,6 +454,11 @@ export interface components {
             user?: string;
             /** @description The owner that the claim named. It is shown where `user` is. */
             owner?: string;
+            /**
+             * Format: uint64
+             * @description The claim's `position`, if claims outside this queue may count for it. It is shown where `user` is.
+             */
+            claim_position?: number | null;
         };
         /** @description The data on a lock. */
         CardBody: {

@@ -122,6 +122,7 @@ class HolderBody(TypedDict):
     session: NotRequired[str | None]
     held_ms: int
     remaining_ms: int | None
+    expected_end_ms: NotRequired[int | None]
     revoked_ms: NotRequired[int | None]
     entered: NotRequired[int | None]
     others: NotRequired[list[str]]
@@ -147,6 +148,7 @@ class WaiterBody(TypedDict):
     tainted: NotRequired[bool]
     user: NotRequired[str]
     owner: NotRequired[str]
+    claim_position: NotRequired[int | None]
 
 
 class CardBody(TypedDict):
