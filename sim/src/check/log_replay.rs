@@ -151,6 +151,7 @@ pub struct LogReplay {
     first_stamp: Option<(Nanos, ClusterTime)>,
     stamp: ClusterTime,
     first_level: Level,
+    last_slot_at_level_1: Option<Slot>,
     /// The last change of the shared configuration.
     last_change: ChangeId,
     changes: Vec<config_changes::AppliedConfigChange>,
@@ -160,6 +161,11 @@ impl LogReplay {
     /// The shared configuration after the last chosen entry that was read.
     pub const fn shared_config(&self) -> &SharedConfig {
         self.machine.shared_config()
+    }
+
+    /// Whether the entry after `slot` may have been applied at level 1.
+    pub fn was_at_level_1(&self, slot: Slot) -> bool {
+        Some(slot) <= self.last_slot_at_level_1
     }
 
     /// The history of a cluster that begins with `genesis`, and whose machines have `limits`.
@@ -207,6 +213,7 @@ impl LogReplay {
             first_stamp: None,
             stamp: ClusterTime::ZERO,
             first_level,
+            last_slot_at_level_1: None,
             last_change: ChangeId::new(0),
             changes: Vec::new(),
         }
@@ -285,6 +292,9 @@ impl LogReplay {
         let level_before = self.level();
         self.machine.apply(slot, entry, &mut events);
         let is_raised = self.level() > level_before;
+        if self.level() < Level::IN_TIME {
+            self.last_slot_at_level_1 = Some(slot);
+        }
         marks.hit_if(is_raised && !self.tickets.is_empty(), Mark::LevelRaised);
         if self.machine.snapshot_due().is_some() {
             self.snapshots.record_expected_snapshot(&mut self.machine);

@@ -3,7 +3,7 @@
 use super::operation::{Op, OpKind};
 use super::{Client, ClientAction, ClientContext, Session, WakeReason, ZONE, lease_validity_ns};
 use crate::Nanos;
-use crate::check::Violations;
+use crate::check::Checkers;
 use crate::check::call_history::{Call, CallOutcome};
 use crate::run::coverage::Mark;
 use crate::scenario::MS;
@@ -496,12 +496,14 @@ impl Client {
     }
 
     /// Checks that a wait was cancelled only because the client cancelled it, disconnected or
-    /// closed its session.
-    fn check_cancellation(&self, op: &Op, errors: &mut Violations) {
+    /// closed its session. A claim from level 1 also ends if its server misses an offer.
+    fn check_cancellation(&self, op: &Op, checkers: &mut Checkers) {
         let is_requested = op.cancelling || op.disconnected || !self.is_op_session_open(op);
-        errors.check(is_requested, "a client that waits is not cancelled", || {
-            format!("client {} waited, and never hung up", self.index)
-        });
+        checkers.errors.check(
+            is_requested || checkers.replay.was_at_level_1(op.min_slot),
+            "a client that waits is not cancelled",
+            || format!("client {} waited, and never hung up", self.index),
+        );
     }
 
     fn on_refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut ClientContext<'_>) {
@@ -523,7 +525,7 @@ impl Client {
                 );
                 self.held.retain(|held| held.fence != *fence);
             }
-            (OpKind::Acquire(_), Refusal::Cancelled) => self.check_cancellation(op, errors),
+            (OpKind::Acquire(_), Refusal::Cancelled) => self.check_cancellation(op, scene.checkers),
             (OpKind::Open, Refusal::SessionGone) => {}
             (_, Refusal::SessionGone | Refusal::SessionKilled) => {
                 self.on_session_refused(op, refusal, local, scene);

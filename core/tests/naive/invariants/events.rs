@@ -313,7 +313,7 @@ impl Ledger {
             arrival: Arrival { at, priority },
             ends: at + wait_ms * MS,
             waits_until: at + wait_ms * MS,
-            callers: ClientPresence::from_command(command),
+            callers: ClientPresence::from_command(command, self.level),
             offered: false,
             converts,
             tolerates: kept.map(|it| it.tolerates.clone()),

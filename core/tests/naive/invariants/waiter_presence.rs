@@ -20,15 +20,18 @@ pub(super) struct ClientPresence {
     pub(super) are_away: bool,
     /// Whether the claim was passed over in this entry.
     is_gone_now: bool,
+    /// Level 1 records no clients. Such a claim ends with an unanswered offer, also after an upgrade.
+    is_recorded: bool,
 }
 
 impl ClientPresence {
-    pub(super) fn from_command(command: &Command) -> Self {
+    pub(super) fn from_command(command: &Command, level: Level) -> Self {
         Self {
             requests: vec![command.command_id],
             returns: false,
             are_away: false,
             is_gone_now: false,
+            is_recorded: level >= Level::IN_TIME,
         }
     }
 
@@ -286,7 +289,7 @@ impl Ledger {
             && waiting.session.is_none()
             && waiting.callers.requests.iter().any(runs);
         ensure(
-            is_requested || !is_connected || self.level < Level::IN_TIME,
+            is_requested || !is_connected || !waiting.callers.is_recorded,
             "a client that waits is not cancelled",
             || format!("{}", waiting.id),
         )

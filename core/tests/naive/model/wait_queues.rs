@@ -66,7 +66,8 @@ impl Zone {
                 }
                 answer
             } else if let Some(parts) = self.grantable_locks(&ticket, shown) {
-                if follows && ticket.any.is_some() && shown.is_some_and(|had| *had != parts) {
+                // If its locks are not shown, it chooses last, when the most are free.
+                if follows && ticket.any.is_some() && shown.is_none_or(|had| *had != parts) {
                     continue;
                 }
                 if self.access == Access::Frozen {

@@ -119,7 +119,7 @@ impl Ledger {
             self.is_in_order = self.pace == Pace::Calm && has_one_cause;
             answered.map_or(Ok(()), |(command, answer)| {
                 if let Operation::Confirm { ticket } = command.operation {
-                    self.on_confirm(ticket, answer, &rest[..count])?;
+                    self.on_confirm(ticket, answer, &rest[..count], machine)?;
                 }
                 self.apply_command(command, answer)
             })?;

@@ -76,6 +76,7 @@ impl Ledger {
         id: TicketId,
         answer: &Answer,
         events: &[Event],
+        machine: &Machine,
     ) -> Checked {
         let first = events.iter().find(|event| {
             matches!(event, Event::Offered { ticket } | Event::PassedOver { ticket }
@@ -96,7 +97,8 @@ impl Ledger {
         let stays = matches!(first, None | Some(Event::Offered { .. }));
         let mut claim = self.remove_claim(id)?;
         let offer = claim.take_offer().expect("it has one");
-        if stays && !is_under_review {
+        // Expired grants count under the limits until an entry has had room to remove them.
+        if stays && !is_under_review && is_settled(machine) {
             let promise = "an offer is withdrawn only for a reason";
             let has_reason = !self.is_within_limits(&claim, &offer);
             ensure(has_reason, promise, || format!("{offer:?}"))?;
