@@ -9,15 +9,16 @@
 //! hidden locks as for those that do not exist.
 
 use super::Node;
-use super::admission::RejectReason;
+use super::admission::{RejectReason, user_scoped_client};
 use super::input::{Admin, ClientRequest, Query, Request, WatchTarget};
 use super::output::{Failure, NotReady, Reply};
+use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::config::{
     Change, Enforcement, GroupChange, Identity, MoveStep, PermittedLocks, Principal,
     Unauthenticated, User, Verb, check_zone_name, delegating_service_of,
 };
-use crate::machine::ClaimRef;
+use crate::machine::{ClaimRef, RequestState};
 use crate::protocol::key::Key;
 use crate::protocol::schema::schema;
 use crate::protocol::tag_edit::TagEdit;
@@ -314,7 +315,7 @@ impl Node {
         delegation.map_err(Failure::Invalid)?;
         let name = identity.effective_name(name);
         let logged = Bytes::copy_from_slice(identity.effective_name(user.name()).as_bytes());
-        let verdict = self.check_rights((&name, &identity), request.zone, &request.ask);
+        let verdict = self.check_rights(&name, &identity, request);
         let zone = self.machine.shared_config().zones().get(&request.zone);
         let (finding, result) = match verdict {
             Ok(())
@@ -370,16 +371,17 @@ impl Node {
 
     fn check_rights(
         &self,
-        (user, identity): (&str, &Identity),
-        zone: ZoneId,
-        request: &ClientRequest,
+        user: &str,
+        identity: &Identity,
+        whole: &Request,
     ) -> Result<(), Box<Denial>> {
+        let request = &whole.ask;
         let shared = self.machine.shared_config();
         let (zone, zone_name) = if let ClientRequest::Elsewhere { zone, .. } = request {
             // For a zone that does not exist, only rules for all zones count.
             (shared.zone_named(zone), zone.clone())
         } else {
-            (Some(zone), self.zone_name(zone))
+            (Some(whole.zone), self.zone_name(whole.zone))
         };
         let no = |verb, target, masked_reply| {
             let forbidden = Forbidden {
@@ -424,7 +426,9 @@ impl Node {
                 || request.inner().is_rate_limited()
                     && key.is_private_for(user, shared.rights(), &reach)
         };
-        if let Some(key) = named.into_iter().find(is_barred) {
+        if let Some(key) = named.into_iter().find(is_barred)
+            && !self.is_retry_for_permitted_devices(user, whole, &reach)
+        {
             return no(verb, DeniedTarget::Lock(key.clone()), None);
         }
         if reach.is_empty() {
@@ -437,6 +441,23 @@ impl Node {
             Some((target, masked_reply)) => no(verb, target, masked_reply),
             None => Ok(()),
         }
+    }
+
+    /// Whether a request repeats a claim for a pool that has done without the devices that its user has lost. A native
+    /// client repeats its first candidates.
+    fn is_retry_for_permitted_devices(
+        &self,
+        user: &str,
+        request: &Request,
+        reach: &PermittedLocks<'_>,
+    ) -> bool {
+        let client = user_scoped_client(user.as_bytes(), request.client);
+        matches!(&request.ask, ClientRequest::Acquire(claim) if claim.pool.is_some() && claim.has_room_for_pool())
+            && self.machine.level() >= Level::VERSION_0_6
+            && matches!(
+                self.machine.request_state(request.zone, client),
+                RequestState::Live(keys) if keys.iter().all(|key| reach.contains(key.as_bytes()))
+            )
     }
 
     /// What a request would affect outside of `reach`, by the claims and sessions that it names. With

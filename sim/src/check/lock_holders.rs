@@ -199,15 +199,8 @@ impl LockChecker {
 
     /// Notes when the claim of a new grant arrived.
     pub fn on_granted_after_wait(&mut self, grant: &Grant, arrived: ClusterTime) {
-        let is_long = match grant.life {
-            Lifetime::Lease { ttl_ms } => ttl_ms > LONG_LEASE_MS.into(),
-            Lifetime::Fixed { .. } => true,
-            Lifetime::Static | Lifetime::Session => false,
-        };
-        if let Some(live) = self
-            .live
-            .get_mut(&(grant.zone, grant.fence))
-            .filter(|_| is_long)
+        if let Some(live) = self.live.get_mut(&(grant.zone, grant.fence))
+            && grant.life != Lifetime::Session
         {
             live.arrived = arrived;
         }

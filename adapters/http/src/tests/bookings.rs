@@ -81,11 +81,7 @@ fn a_booking_waits_without_a_client_and_is_cancelled_before_or_after_its_grant()
 fn the_earliest_start_counts_the_holders_and_earlier_bookings() {
     test(async {
         let world = World::with_pool(3).await;
-        for held in [
-            "0000?ttl=1h&owner=x",
-            "0001?ttl=4h&owner=y",
-            "0002?ttl=none",
-        ] {
+        for held in ["0000?ttl=1h", "0001?ttl=4h&owner=y", "0002?ttl=none"] {
             world.post_ok(&format!("/v1/locks/dev/{held}")).await;
         }
         for (claim, fields, start) in [

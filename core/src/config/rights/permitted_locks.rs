@@ -65,6 +65,14 @@ impl PermittedLocks<'_> {
         if self.is_all { 0 } else { self.patterns.len() }
     }
 
+    /// For each pattern, the bytes with which all its locks begin.
+    pub(crate) fn key_prefixes(&self) -> impl Iterator<Item = &[u8]> {
+        self.patterns.iter().map(|locks| match locks {
+            Locks::Under(bytes) | Locks::One(bytes) => bytes.as_slice(),
+            Locks::All | Locks::With(_) => &[],
+        })
+    }
+
     /// A hash of its patterns.
     pub(crate) fn fingerprint(&self) -> u64 {
         self.patterns

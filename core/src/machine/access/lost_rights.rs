@@ -72,7 +72,12 @@ impl Machine {
     }
 
     /// The locks of a zone for which a user has a right. None if there is no limit.
-    fn permitted_locks(&self, zone: ZoneId, user: &[u8], verb: Verb) -> Option<PermittedLocks<'_>> {
+    pub(in crate::machine) fn permitted_locks(
+        &self,
+        zone: ZoneId,
+        user: &[u8],
+        verb: Verb,
+    ) -> Option<PermittedLocks<'_>> {
         let rights = self.shared.rights();
         let is_enforced = self.level >= Level::IN_TIME && rights.enforcement() == Enforcement::On;
         let user = core::str::from_utf8(user).ok();

@@ -187,9 +187,6 @@ impl Machine {
             last.map_or(0, |at| u64::from(self.queues.rank(at)) + 1)
         });
         let position = position_from_counts_ahead(before, any);
-        match claimed {
-            [only] if !any => 1 + self.count_claims_ahead(only.lock, queue_key, position - 1),
-            _ => position,
-        }
+        self.position_by_name(claimed, any, queue_key, position)
     }
 }

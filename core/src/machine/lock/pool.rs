@@ -16,17 +16,20 @@
 //! | `device_change` | a change of one device is followed like a release |
 //! | `sweep` | if a first claim may have missed a device, it is shown the others, in bounded steps |
 //! | `long_lease` | a claim for several devices keeps none idle behind a booking |
+//! | `lost_devices` | a claim outlasts the loss of a permission, if enough devices are left |
 //! | `arrival` | a claim that does not wait searches again before it is refused |
 //! | `position` | a claim stands behind the earlier ones that can use its devices |
 
+use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::machine::Machine;
-use crate::machine::store::records::Ticket;
+use crate::machine::store::records::{Ticket, TicketAction};
 use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::pool::Pool;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
+use alloc::vec::Vec;
 use bytes::Bytes;
 use core::cmp::Ordering;
 
@@ -37,6 +40,7 @@ mod device_change;
 mod dispatch;
 mod eligibility;
 mod long_lease;
+mod lost_devices;
 mod position;
 mod sweep;
 
@@ -61,7 +65,7 @@ pub(in crate::machine) struct PoolTerms {
     pub(in crate::machine) class: PoolClass,
     /// The index of the candidate that it prefers if several are free.
     pub(in crate::machine) first_choice: u8,
-    /// False if the zone had no room for its class. It then gets only those of its candidates that match.
+    /// False until the zone has room for its class. Meanwhile it gets only those of its candidates that match.
     pub(in crate::machine) is_dispatched: bool,
 }
 
@@ -137,6 +141,31 @@ impl Machine {
     fn has_room_for_class(&self, zone: ZoneId, class: &PoolClass) -> bool {
         let classes = self.tickets.classes();
         classes.count_in(zone) < self.limits.selectors || classes.members(zone, class).is_some()
+    }
+
+    /// Gives the room that classes have left to the oldest claims that found none, a few in each entry.
+    pub(super) fn dispatch_overflowed_claims(&mut self) {
+        for zone in Vec::from_iter(self.tickets.classes().zones_with_undispatched()) {
+            for _ in 0..self.terms_a_key() {
+                let Some(at) = self.next_claim_with_room(zone) else {
+                    break;
+                };
+                self.tickets.update(at, |ticket| {
+                    if let TicketAction::Acquire(options) = &mut ticket.action
+                        && let Some(terms) = &mut options.pool
+                    {
+                        terms.is_dispatched = true;
+                    }
+                });
+            }
+        }
+    }
+
+    fn next_claim_with_room(&self, zone: ZoneId) -> Option<Ref<Ticket>> {
+        let id = self.tickets.classes().first_undispatched(zone)?;
+        let at = self.tickets.find(zone, &id)?;
+        self.has_room_for_class(zone, self.tickets.at(at).pool_class()?)
+            .then_some(at)
     }
 
     pub(in crate::machine) fn pool_terms_for(

@@ -390,7 +390,17 @@ impl Machine {
         let ticket = self.tickets.at(at);
         let taints = ticket.taints.as_ref();
         let skipped = taints.map_or(0, |it| it.skipped_locks.len());
+        let is_for_pool = ticket.pool_class().is_some();
         self.spend_lock_budget(self.requested_lock_keys(ticket).count() + skipped);
         self.apply_taints_to_ticket(at, events);
+        if is_for_pool
+            && self
+                .tickets
+                .try_at(at)
+                .is_some_and(Ticket::is_blocked_by_taint)
+            && self.replace_lost_devices(at)
+        {
+            self.apply_taints_to_ticket(at, events);
+        }
     }
 }

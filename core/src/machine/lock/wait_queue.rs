@@ -23,7 +23,7 @@ use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::Lifetime;
 use crate::protocol::lock_event::LockEventKind;
-use crate::protocol::lock_set::LockSet;
+use crate::protocol::lock_set::{LockSet, PerLock};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -90,11 +90,13 @@ impl Machine {
             let turn = ticket.queue_key_when_connected();
             return self.position_in_pool(ticket.zone, class, turn, candidates, position);
         }
-        let mut locks = self.claimed_locks(ticket);
-        match locks.next().filter(|_| locks.next().is_none()) {
-            Some(only) => 1 + self.count_claims_ahead(only.lock, ticket.queue_key(), position - 1),
-            None => position,
-        }
+        let locks = PerLock::from_iter(self.claimed_locks(ticket));
+        self.position_by_name(
+            &locks,
+            ticket.began_as_any_of_claim(),
+            ticket.queue_key(),
+            position,
+        )
     }
 
     /// The answer to a claim that waits.

@@ -1,20 +1,19 @@
 //! The waiting claims for pools, by class.
 
-use super::zone_quota_usage::ZoneCounts;
 use crate::base::collections::record_table::{Ref, Table};
 use crate::base::collections::sorted_index::{IndexPosition, SortedIndex};
-use crate::base::ids::ZoneId;
+use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::lock::pool::{PoolClass, PoolTerms};
 use crate::machine::store::records::Ticket;
 use crate::machine::store::wait_queue_order::QueueKey;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(in crate::machine) struct PoolClasses {
     /// The classes of each zone that has some.
     zones: BTreeMap<ZoneId, BTreeMap<PoolClass, ClassMembers>>,
-    /// The number of claims for whose classes the zone had no room.
-    undispatched: ZoneCounts,
+    /// The claims for whose classes their zone has no room.
+    undispatched: BTreeMap<ZoneId, BTreeSet<TicketId>>,
 }
 
 /// The claims of one class.
@@ -56,7 +55,15 @@ impl PoolClasses {
     }
 
     pub(crate) fn has_undispatched_in(&self, zone: ZoneId) -> bool {
-        self.undispatched.get(zone) > 0
+        self.undispatched.contains_key(&zone)
+    }
+
+    pub(crate) fn zones_with_undispatched(&self) -> impl Iterator<Item = ZoneId> {
+        self.undispatched.keys().copied()
+    }
+
+    pub(crate) fn first_undispatched(&self, zone: ZoneId) -> Option<TicketId> {
+        self.undispatched.get(&zone)?.first().copied()
     }
 
     pub(crate) fn in_zone(
@@ -81,7 +88,11 @@ impl PoolClasses {
             return;
         };
         if !is_dispatched {
-            return self.undispatched.add(ticket.zone, 1);
+            self.undispatched
+                .entry(ticket.zone)
+                .or_default()
+                .insert(ticket.id);
+            return;
         }
         let classes = self.zones.entry(ticket.zone).or_default();
         let members = match classes.get_mut(class) {
@@ -107,7 +118,12 @@ impl PoolClasses {
             return;
         };
         if !is_dispatched {
-            return self.undispatched.subtract(ticket.zone, 1);
+            let claims = self.undispatched.entry(ticket.zone).or_default();
+            claims.remove(&ticket.id);
+            if claims.is_empty() {
+                self.undispatched.remove(&ticket.zone);
+            }
+            return;
         }
         let classes = self.zones.entry(ticket.zone).or_default();
         let Some(members) = classes.get_mut(class) else {

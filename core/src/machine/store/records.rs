@@ -485,7 +485,7 @@ impl Grant {
         self.names.split_last_chunk().filter(|_| self.has_arrival)
     }
 
-    /// When its claim began to wait. Only long leases keep that (`lock/pool/long_lease.rs`).
+    /// When its claim began to wait. Grants of sessions do not keep that (`lock/pool/long_lease.rs`).
     pub(in crate::machine) fn arrival(&self) -> Option<ClusterTime> {
         let (_, nanos) = self.split_arrival()?;
         Some(ClusterTime::from_nanos(u64::from_le_bytes(*nanos)))

@@ -7,7 +7,7 @@ use super::*;
 use crate::base::hash::hash64;
 use crate::base::limits::{CLAIM_KEYS_MAX, LEASE_MS_MAX, WAIT_MS_MAX};
 use crate::base::test_case_counts::is_full_size;
-use crate::config::Change;
+use crate::config::{Change, Verb};
 use crate::protocol::answer::Table;
 use crate::protocol::pool::Pool;
 use crate::protocol::selector::Selector;
@@ -211,12 +211,12 @@ fn a_claim_waits_for_only_one_of_a_series_of_whole_passes() {
 
 #[test]
 fn a_count_idles_no_device_behind_a_booking_that_arrived_before_it() {
-    for is_earlier in [true, false] {
+    for (is_earlier, is_extended) in [(true, false), (true, true), (false, false), (false, true)] {
         let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
         let fences = ["d/1", "d/2"].map(|it| world.granted(NONE, lease(it)).fence);
         let long = changed(booking(true), |it| {
             it.life = Lifetime::Lease {
-                ttl_ms: LEASE_MS_MAX,
+                ttl_ms: if is_extended { 60_000 } else { LEASE_MS_MAX },
             };
             it.priority = 1;
         });
@@ -230,6 +230,10 @@ fn a_count_idles_no_device_behind_a_booking_that_arrived_before_it() {
         }
         world.ms += 1;
         world.settle_after(release("d/1", fences[0]));
+        if is_extended {
+            let fence = world.inspect("d/1").holders[0].fence;
+            world.settle_after(renew("d/1", fence, Some(LEASE_MS_MAX)));
+        }
         world.settle_after(release("d/2", fences[1]));
         let is_granted = matches!(world.execute(NONE, lease("d/2")), Answer::Granted(_));
         assert_eq!(is_granted, is_earlier);
@@ -252,6 +256,73 @@ fn beyond_the_limit_of_classes_a_claim_gets_only_a_matching_device() {
         world.settle_after(label("d/1", "kind=phone")),
         [Event::Offered { ticket }]
     );
+}
+
+#[test]
+fn a_claim_beyond_the_limit_of_classes_gets_any_device_once_there_is_room() {
+    let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+    world.machine.limits.selectors = 1;
+    world.take_for_a_month("d/1");
+    let fence = world.take_for_a_month("d/2");
+    let other = world
+        .queued(NONE, in_pool("kind=tablet", any_phones(&["d/1"], 1)))
+        .0;
+    let ticket = world.queued(NONE, any_phones(&["d/1"], 1)).0;
+    assert_eq!(world.finish(release("d/2", fence)), []);
+    assert_eq!(
+        world.offers_after(Operation::Cancel { ticket: other }),
+        [ticket]
+    );
+}
+
+#[test]
+fn jobs_whose_candidates_are_all_forbidden_wait_for_other_devices_and_stay_visible() {
+    for is_tainted in [false, true] {
+        let mut world = World::with_phones(&["d/1", "e/1"], &["d/*", "e/*"]);
+        let fences = ["d/1", "e/1"].map(|name| world.take_for_a_month(name));
+        let jobs = [(); 2].map(|()| world.queued(NONE, any_phones(&["d/1"], 1)).0);
+        if is_tainted {
+            world.settle_after(edit_taints(path("e/1"), "broken=yes", &[]));
+        }
+        assert_eq!(world.configure(Change::Disallow(rule("a*", "d/*", 0))), []);
+        let zone = ZoneId::default();
+        let rights = world.machine.shared_config().rights();
+        let visible = rights.permitted_locks("ann", Verb::Read, Some(zone));
+        assert!(
+            jobs.iter()
+                .all(|job| !world.machine.names_hidden_lock(zone, *job, &visible))
+        );
+        world.settle_after(edit_taints(path("e/1"), "", &["broken"]));
+        assert_eq!(world.settle_after(release("d/1", fences[0])), []);
+        assert_eq!(world.offers_after(release("e/1", fences[1])), jobs[..1]);
+    }
+}
+
+#[test]
+fn a_new_claim_that_names_a_forbidden_device_is_checked_again() {
+    let mut world = World::with_phones(&["d/1", "e/1"], &["e/*"]);
+    assert_eq!(
+        world.refusal_of(any_phones(&["d/1", "e/1"], 1)),
+        Refusal::Outdated
+    );
+}
+
+#[test]
+fn a_claim_lacks_devices_only_if_the_first_of_its_class_does() {
+    let mut world = World::with_phones(&["d/1"], &["*"]);
+    for name in ["d/1", "d/2"] {
+        world.take_for_a_month(name);
+    }
+    world.queued(NONE, any_phones(&["d/1"], 1));
+    let second = world.queued(NONE, any_phones(&["d/1"], 1)).0;
+    for (name, labels, is_set_aside) in [("d/1", "kind=watch", true), ("d/2", "kind=phone", false)]
+    {
+        world.settle_after(label(name, labels));
+        let view = world
+            .machine
+            .blocked_view(ZoneId::default(), second, world.machine.stamp());
+        assert_eq!(view.unwrap().set_aside.is_some(), is_set_aside);
+    }
 }
 
 #[test]

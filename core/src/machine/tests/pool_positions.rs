@@ -1,6 +1,6 @@
 //! The positions that claims for pools are shown.
 
-use super::device_dispatch::NONE;
+use super::device_dispatch::{NONE, changed};
 use super::*;
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -47,6 +47,25 @@ fn a_claim_stands_behind_the_claims_of_other_users_and_selectors_that_can_use_it
             "{labels}"
         );
     }
+}
+
+#[test]
+fn a_claim_for_any_by_name_has_a_position_of_its_own_among_claims_for_pools() {
+    let (mut world, _) = lab(2);
+    let by_name = changed(world.search_and_claim("kind=phone", 1, 0), |claim| {
+        claim.pool = None
+    });
+    let for_pool = |labels| world.search_and_claim(labels, 1, 0);
+    let claims = [
+        for_pool("rack=0"),
+        for_pool("kind=phone"),
+        by_name,
+        for_pool("kind=phone"),
+    ];
+    assert_eq!(
+        claims.map(|claim| world.queued(NONE, claim).1),
+        [1, 2, 3, 4]
+    );
 }
 
 proptest! {

@@ -5,14 +5,31 @@ use crate::base::limits::{BLOCKERS_SOUGHT_MAX, CLAIM_KEYS_MAX};
 use crate::base::time::ClusterTime;
 use crate::machine::Machine;
 use crate::machine::store::holders_by_mode::PackedMode;
-use crate::machine::store::records::{Lock, Ticket};
+use crate::machine::store::records::{Expiry, Grant, Lock, Ticket};
 use crate::protocol::command::Lifetime;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 /// Behind more entries in all of its queues, the start of a booking is unknown.
 const ENTRIES_READ_MAX: usize = 2048;
 const NEVER: u64 = u64::MAX;
+/// Jobs renew leases of up to this length.
+const JOB_TTL_MS_MAX: u32 = 60_000;
+
+impl Grant {
+    /// Whether it has the end that its claim asked for, and that is too far for a job's lease.
+    fn has_first_term(&self) -> bool {
+        match self.expiry() {
+            Some(Expiry::Lease(lease)) => {
+                let ttl = Duration::from_millis(lease.ttl_ms.into());
+                lease.ttl_ms > JOB_TTL_MS_MAX && lease.deadline <= self.since.plus(ttl)
+            }
+            Some(Expiry::Static { .. }) => true,
+            Some(Expiry::Session { .. }) | None => false,
+        }
+    }
+}
 
 impl Ticket {
     /// How long its grant would last without a renewal.
@@ -94,7 +111,9 @@ impl Machine {
             match (grant.is_lost(), holder.remaining_ms) {
                 (true, left) => left,
                 (false, None) => Some(NEVER),
-                (false, Some(_)) => holder.expected_end_ms(),
+                (false, Some(left)) => holder
+                    .expected_end_ms()
+                    .or(grant.has_first_term().then_some(left)),
             }
         });
         ends.try_fold(0, |latest, end| Some(end?.max(latest)))

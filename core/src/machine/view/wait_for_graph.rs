@@ -120,7 +120,9 @@ impl Machine {
             lifetime_ms: ticket.lifetime_ms(),
             wait_remaining_ms: millis_rounded_down(wait_end.since(now)),
             earliest_start_ms: self.booking_start_ms(ticket, now),
-            set_aside: self.set_aside_reason(ticket),
+            set_aside: self.set_aside_reason(ticket).filter(|reason| {
+                *reason != SetAsideReason::TooFewDevices || !self.follows_active_claim(ticket)
+            }),
             kept_locks: own
                 .iter()
                 .map(|(at, _)| Key::copied(&self.locks.at(*at).key))
@@ -146,6 +148,14 @@ impl Machine {
             self.set_aside_reason(ticket),
             Some(LongLease | TooFewDevices)
         )
+    }
+
+    /// Only the first claim of a class is shown new devices. So it alone tells whether the pool has too few.
+    fn follows_active_claim(&self, ticket: &Ticket) -> bool {
+        let class = ticket.dispatched_class();
+        let members = class.and_then(|class| self.tickets.classes().members(ticket.zone, class));
+        let first = members.and_then(|members| members.first());
+        first.is_some_and(|at| !self.tickets.at(at).is_blocked_by_taint())
     }
 
     fn set_aside_reason(&self, ticket: &Ticket) -> Option<SetAsideReason> {

@@ -129,7 +129,7 @@ impl Acquire {
     }
 
     /// In a command, the pool takes the room of the value, which such a claim cannot have.
-    pub(super) fn has_room_for_pool(&self) -> bool {
+    pub(crate) fn has_room_for_pool(&self) -> bool {
         self.pool.as_ref().is_none_or(|pool| {
             let texts = self
                 .parts

@@ -33,6 +33,9 @@ impl Machine {
         let Some(class) = PoolClass::of(&command.principal, &claim) else {
             return Ok(claim);
         };
+        if self.names_lost_device(zone, &command.principal, &claim) {
+            return Err(Refusal::Outdated); // its first attempt was forgotten after the server's check
+        }
         let has_room = self.has_room_for_class(zone, &class);
         let can_queue = has_room
             && self

@@ -89,7 +89,7 @@ impl Machine {
         affects_claims
     }
 
-    /// Has a device dispatched, even if nobody holds or awaits it.
+    /// Has a device dispatched, even if no claim holds or awaits it.
     pub(super) fn mark_device(&mut self, zone: ZoneId, key: &[u8]) {
         let found = self.locks.find(zone, key);
         let lock = found.unwrap_or_else(|| self.locks.insert(zone, key));

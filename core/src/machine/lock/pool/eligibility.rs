@@ -48,33 +48,6 @@ impl Machine {
         ticket.is_detached() && self.shared.access(ticket.zone) == Access::Frozen
     }
 
-    /// Whether a claim skips the devices for which its user loses the permission. Other claims end then.
-    fn skips_forbidden_devices(&self, ticket: &Ticket) -> bool {
-        ticket.is_detached() || self.level >= Level::VERSION_0_6
-    }
-
-    /// Whether the user of such a claim has lost the permission for a device.
-    pub(in crate::machine) fn has_lost_device(&self, ticket: &Ticket, key: &[u8]) -> bool {
-        let class = ticket
-            .pool_class()
-            .filter(|_| self.skips_forbidden_devices(ticket));
-        class.is_some_and(|it| !self.may_lock(ticket.zone, &it.user, key))
-    }
-
-    /// The locks for which a waiting claim needs a permission. A claim for a pool does without the devices that
-    /// its user has lost, if enough others are left.
-    pub(in crate::machine) fn locks_needing_permission<'a>(
-        &'a self,
-        ticket: &'a Ticket,
-    ) -> impl Iterator<Item = &'a [u8]> {
-        let is_kept = |key: &&[u8]| !self.has_lost_device(ticket, key);
-        let skips = self.level >= Level::VERSION_0_6
-            && ticket.pool_class().is_some()
-            && self.candidate_lock_keys(ticket).filter(is_kept).count() >= ticket.wanted_count();
-        self.candidate_lock_keys(ticket)
-            .filter(move |key| !skips || is_kept(key))
-    }
-
     /// Whether a device is in the pool of a class, and its user may take it. No server has checked that
     /// for a device which the request does not name. The user is about to claim `added` locks.
     pub(super) fn is_device_permitted(

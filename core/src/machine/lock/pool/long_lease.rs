@@ -51,18 +51,14 @@ impl Machine {
             })
     }
 
+    /// Records the arrival even of a short lease, since its holder may extend it.
     pub(in crate::machine) fn on_granted_after_wait(
         &mut self,
         at: Ref<Grant>,
         lifetime: Lifetime,
         arrival: ClusterTime,
     ) {
-        let is_long = match lifetime {
-            Lifetime::Lease { ttl_ms } => ttl_ms > LONG_LEASE_MS.into(),
-            Lifetime::Fixed { .. } => true,
-            Lifetime::Static | Lifetime::Session => false,
-        };
-        if is_long && self.level >= Level::VERSION_0_6 {
+        if lifetime != Lifetime::Session && self.level >= Level::VERSION_0_6 {
             self.grants.update(at, |grant| grant.set_arrival(arrival));
             self.on_lease_changing(at);
         }

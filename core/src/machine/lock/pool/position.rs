@@ -4,9 +4,9 @@
 //! that, since in a large pool a claim joins the queue of most devices only when they are free.
 
 use super::PoolClass;
-use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
+use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::records::{Lock, Ticket};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::{Machine, len_to_u64};
@@ -117,30 +117,50 @@ impl Machine {
             .count()
     }
 
-    /// How many claims come before `turn` for a lock, if `queued` of them are in its queue.
-    pub(in crate::machine) fn count_claims_ahead(
-        &self,
-        at: Ref<Lock>,
-        turn: QueueKey,
-        queued: u64,
-    ) -> u64 {
-        let lock = self.locks.at(at);
-        let Some(device) = self.device_in_demand(lock.zone, &lock.key) else {
+    /// How many claims come before `turn` for any of these locks, if `queued` do so in the shortest queue.
+    fn count_claims_ahead(&self, locks: &[ClaimedLock], turn: QueueKey, queued: u64) -> u64 {
+        let records = || locks.iter().map(|claimed| self.locks.at(claimed.lock));
+        let devices = records().filter_map(|lock| self.device_in_demand(lock.zone, &lock.key));
+        let devices = Vec::from_iter(devices.take(CANDIDATES_COMPARED_MAX));
+        let Some(zone) = devices.first().map(|device| device.zone) else {
             return queued;
+        };
+        let competes = |first: &Ticket| {
+            !first.is_set_aside()
+                && devices
+                    .iter()
+                    .any(|device| self.can_use_device(first, device))
         };
         let classes = self
             .tickets
             .classes()
-            .in_zone(lock.zone)
-            .filter(|(_, members)| {
-                let first = members.first().map(|it| self.tickets.at(it));
-                first.is_some_and(|it| !it.is_set_aside() && self.can_use_device(it, device))
-            });
+            .in_zone(zone)
+            .map(|(_, members)| members);
         let in_classes: usize = classes
-            .map(|(_, it)| it.count_before(turn, &self.tickets))
+            .filter(|members| {
+                members
+                    .first()
+                    .is_some_and(|at| competes(self.tickets.at(at)))
+            })
+            .map(|members| members.count_before(turn, &self.tickets))
             .sum();
+        let keys = records().map(|lock| &*lock.key);
         queued.max(len_to_u64(
-            in_classes + self.count_undispatched_ahead(lock, turn),
+            in_classes + self.fewest_undispatched_ahead(zone, keys, turn),
         ))
+    }
+
+    /// The position of a claim by name, whose queues give it the position `queued`.
+    pub(in crate::machine) fn position_by_name(
+        &self,
+        locks: &[ClaimedLock],
+        is_for_any: bool,
+        turn: QueueKey,
+        queued: u64,
+    ) -> u64 {
+        match locks.len() == 1 || is_for_any && self.level >= Level::VERSION_0_6 {
+            true => 1 + self.count_claims_ahead(locks, turn, queued - 1),
+            false => queued,
+        }
     }
 }

@@ -99,6 +99,7 @@ impl Machine {
 
     /// Begins the sweeps and reviews that an entry has requested, with the rest of its budget.
     pub(in crate::machine) fn begin_requested_sweeps(&mut self, events: &mut Vec<Event>) {
+        self.dispatch_overflowed_claims();
         let mut zones = self.schedule_requested_sweeps();
         zones.extend(self.zones_with_selected_claims());
         for zone in zones {

@@ -4,6 +4,8 @@ use super::guessed_ids::{claim_in_session, session_with};
 use super::*;
 use crate::base::ids::{RequestId, RequestSeq, SessionId};
 use crate::config::Unauthenticated;
+use crate::protocol::pool::Pool;
+use crate::protocol::selector::Selector;
 use alloc::format;
 
 const WAIT_MS: u64 = 60_000;
@@ -525,4 +527,35 @@ fn a_request_that_is_checked_again_is_logged_once() {
             if matches!(&audited.finding, AuditReason::Waived(waived) if waived.user == "read"))
     });
     assert_eq!(lines.count(), 1);
+}
+
+#[test]
+fn a_claim_for_a_pool_can_be_repeated_with_devices_that_its_user_has_lost() {
+    let mut world = world();
+    let rack = Rule {
+        user: "lock".into(),
+        right: right(Verb::Lock, "rack/*", Some(0)),
+    };
+    configure(&mut world, Change::Allow(rack.clone()));
+    for name in [LOCK, "rack/1"] {
+        let edit = TagEdit::labels(path(name), Tags::from_text("kind=phone").unwrap());
+        request_as(&mut world, "", ClientRequest::EditTags { edit });
+        granted(&mut world, "", acquire(name, 0));
+    }
+    let ClientRequest::Acquire(mut claim) = acquire("rack/1", WAIT_MS) else {
+        panic!("a claim");
+    };
+    claim.any = Some(0);
+    claim.pool = Pool::with_labels(Selector::parse("kind=phone").unwrap()).map(Box::new);
+    let send = |world: &mut World, id| {
+        world.principal = key_of("lock");
+        let client = RetryIdentity::Key(RequestId::new(id));
+        let tag = world.submit(1, client, ClientRequest::Acquire(claim.clone()));
+        world.run(MS * 20);
+        world.reply(tag).is_some_and(is_forbidden)
+    };
+    assert!(!send(&mut world, 1));
+    configure(&mut world, Change::Disallow(rack));
+    assert!(!send(&mut world, 1));
+    assert!(send(&mut world, 2));
 }
