@@ -45,9 +45,9 @@ pub use membership::{Membership, PlannedRole, Role, Seat};
 pub use retention::Retention;
 pub use rights::{
     ApiKeyRecord, ClaimCondition, Enforcement, Identity, KeyHash, KeySigner, KeyUsage, Locks,
-    OwnedPermittedLocks, PermittedLocks, Principal, Right, Rights, Rule, SignedKey, SignedProof,
-    TokenClaims, TrustRule, TrustRuleId, Unauthenticated, User, UserQuota, Verb, check_user_name,
-    key_expiry_warning,
+    OwnedPermittedLocks, PermittedLocks, Principal, Right, Rights, Rule, SignOut, SignOutError,
+    SignedKey, SignedProof, TokenClaims, TrustRule, TrustRuleId, Unauthenticated, User, UserQuota,
+    Verb, check_user_name, key_expiry_warning,
 };
 pub(crate) use rights::{UserQuotaRules, delegating_service_of, grant_command_hint};
 pub use shared::{Access, ConfigRelation, Policy, Quota, SharedConfig, Zone, check_zone_name};

@@ -31,7 +31,7 @@ use crate::config::{Config, KeyUsage, Member};
 use crate::node::input::ClientRequest;
 use crate::node::output::Reply;
 use crate::wire::groups::{GroupReply, GroupRequest};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::ops::Deref;
 use core::time::Duration;
@@ -60,7 +60,7 @@ mod zone_removal;
 pub use founder::{FounderDisk, FounderOutcome, FounderStart, wait_for_zones};
 pub use key_usage::{CollectedKeyUsage, collect_key_usage};
 pub use lag::GroupLag;
-pub use level_check::{check_groups_can_copy, check_groups_have_level_6, learn_group_levels};
+pub use level_check::{check_groups_can_copy, check_groups_have_level, learn_group_levels};
 pub use mover::{cancel_move, check_founders};
 pub use own_node::try_change;
 pub use responder::answer;
@@ -112,7 +112,7 @@ pub struct GroupState {
     heartbeats: heartbeats::Heartbeats,
     progress: BTreeMap<ServerGroupId, lag::CopyProgress>,
     offer: mover::OwnOffer,
-    clusters_at_level_6: BTreeSet<ClusterId>,
+    group_levels: BTreeMap<ClusterId, u16>,
 }
 
 /// What any process can do.

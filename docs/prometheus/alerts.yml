@@ -188,6 +188,13 @@ groups:
         annotations:
           summary: "A user of {{ $labels.job }} has no working API key"
           description: "`tenure doctor` names the user. Create a new key, or remove the user."
+      - alert: TenureFaultyTrustRule
+        expr: max by (job) (tenure_faulty_trust_rules) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A trust rule of {{ $labels.job }} admits strangers, or those whom it admits lack a permission"
+          description: "`tenure doctor` names the rule or the permission, and the command that corrects it."
       - alert: TenureKeysNotRequired
         expr: tenure_requires_keys == 0 and on (job) max by (job) (tenure_requires_keys) == 1
         for: 1h

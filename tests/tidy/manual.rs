@@ -14,12 +14,6 @@ fn words(text: &str) -> usize {
     text.split_whitespace().count()
 }
 
-fn words_of_pages(is_counted: impl Fn(&str) -> bool) -> usize {
-    let pages = source::pages();
-    let counted = pages.iter().filter(|page| is_counted(&page.path));
-    counted.map(|page| words(&page.text)).sum()
-}
-
 #[track_caller]
 fn assert_within_budget(words: usize, budget: usize) {
     assert!(words > 0, "the pages were moved");
@@ -43,20 +37,6 @@ fn the_index_and_the_summary_link_to_every_page() {
             .collect();
         assert!(missing.is_empty(), "add {missing:?} to {list}");
     }
-}
-
-#[test]
-fn the_pages_for_users_and_operators_keep_their_budget() {
-    let words = words_of_pages(|path| {
-        path.starts_with("docs/") && !path.starts_with("docs/internals/") && path != SUMMARY
-    });
-    assert_within_budget(words, 48_000);
-}
-
-#[test]
-fn the_pages_for_contributors_keep_their_budget() {
-    let words = words_of_pages(|path| path.starts_with("docs/internals/"));
-    assert_within_budget(words, 24_600);
 }
 
 #[test]

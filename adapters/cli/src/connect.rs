@@ -13,3 +13,4 @@ pub(crate) mod root_check;
 pub(crate) mod saved_login;
 pub(crate) mod sign_in;
 mod test_isolation;
+pub(crate) mod waiting_claims;

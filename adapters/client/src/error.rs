@@ -2,17 +2,20 @@
 
 use std::time::Duration;
 use tenure_core::client::Failed;
+use tenure_core::config::Unauthenticated;
 use tenure_core::protocol::answer::Blocker;
 use tenure_core::protocol::key::KeyError;
 use tenure_core::wire::client::Rejection;
 use tenure_core::wire::codes::{self, Code, Outcome};
+
+const ID_TOKEN_ADVICE: &str = "not authenticated: this library does not exchange TENURE_ID_TOKEN; run `tenure login --key-file FILE`, and set TENURE_API_KEY=@FILE";
 
 /// Why a call failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The service refused the request, or no server answered.
     #[error(transparent)]
-    Failed(#[from] Failed),
+    Failed(Failed),
     /// The name is not valid for a lock.
     #[error(transparent)]
     Key(#[from] KeyError),
@@ -28,6 +31,19 @@ pub enum Error {
     /// The client's task has ended, with its runtime.
     #[error("the client is closed")]
     Closed,
+}
+
+impl From<Failed> for Error {
+    fn from(mut failed: Failed) -> Self {
+        if let Failed::Rejected(rejection) = &mut failed
+            && rejection.code == codes::UNAUTHENTICATED.number
+            && rejection.text == Unauthenticated::Nothing.to_string()
+            && std::env::var_os("TENURE_ID_TOKEN").is_some_and(|token| !token.is_empty())
+        {
+            rejection.text = ID_TOKEN_ADVICE.into();
+        }
+        Self::Failed(failed)
+    }
 }
 
 impl Error {

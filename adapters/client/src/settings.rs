@@ -372,6 +372,11 @@ impl ClientSettings {
         Ok(dialer.or_routes(&routes.to_routes()))
     }
 
+    /// Whether `TENURE_CA` or a file of settings names a CA.
+    pub const fn has_configured_ca(&self) -> bool {
+        self.routes.authorities.is_some()
+    }
+
     /// Lets a dialer pass the proxies of these settings.
     pub fn add_routes_to(&self, dialer: Dialer) -> Dialer {
         dialer.or_routes(&self.routes.to_routes())

@@ -7,6 +7,7 @@
 //   an unknown user ──> stranger: nothing is asked ──> logIn() or signIn() ──> enter()
 
 import { adoptStoredKey, ask, hasKey, isSignedIn, send, shareKey, Silence, useKey, whenUnknown, withParams } from "./ask.js";
+import { storedName } from "./memory.js";
 import { reply } from "./sign-in/redirect.js";
 import { readEvents } from "./stream.js";
 import { useEffect, useReducer, useState } from "./vendor/preact.js";
@@ -334,7 +335,7 @@ document.addEventListener("visibilitychange", () => {
   wake(false);
   listen();
 });
-addEventListener("storage", ({ key }) => key === "tenure.signed-key" && adoptStoredKey() && enter());
+addEventListener("storage", ({ key }) => key === storedName("signed-key") && adoptStoredKey() && enter());
 // A page that the Back button restores may have missed a logout.
 addEventListener("pageshow", ({ persisted }) => persisted && adoptStoredKey() && enter());
 setInterval(() => document.hidden || live.goneSince || draw(), 1000);

@@ -3,9 +3,15 @@
 
 export const TAB = "sessionStorage";
 
+/** A proxy may serve several clusters below one host. None of them must get another's API key. */
+const BASE = new URL(".", location.href).pathname;
+
+/** @param {string} name */
+export const storedName = (name) => `tenure.${BASE === "/" || name === "theme" ? "" : BASE}${name}`;
+
 export function recall(name, room = "localStorage") {
   try {
-    return window[room].getItem(`tenure.${name}`);
+    return window[room].getItem(storedName(name));
   } catch {
     return null;
   }
@@ -13,7 +19,7 @@ export function recall(name, room = "localStorage") {
 
 export function remember(name, value, room = "localStorage") {
   try {
-    window[room].setItem(`tenure.${name}`, value);
+    window[room].setItem(storedName(name), value);
   } catch {
     // The page asks for the value again next time.
   }

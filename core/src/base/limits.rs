@@ -26,9 +26,13 @@ pub const ZONE_NAME_BYTES_MAX: usize = 64;
 /// of usual length; otherwise the change is refused.
 pub const CONFIG_CONTENT_BYTES_MAX: usize = 1 << 20;
 /// Bytes of the whole shared configuration. Beside its content it has 128 KiB for its history and for
-/// leaving members, the warning time, revision and deadline of each API key, and the withdrawn keys.
-pub const CONFIG_BYTES_MAX: usize =
-    CONFIG_CONTENT_BYTES_MAX + (128 << 10) + 23 * API_KEYS_MAX + 8 * WITHDRAWN_KEYS_MAX;
+/// leaving members, the warning time, revision and deadline of each API key, the withdrawn keys, and the
+/// positions of the quotas for signed-in names.
+pub const CONFIG_BYTES_MAX: usize = CONFIG_CONTENT_BYTES_MAX
+    + (128 << 10)
+    + 23 * API_KEYS_MAX
+    + 8 * WITHDRAWN_KEYS_MAX
+    + 2 * RULES_MAX;
 /// How long a server may know of a newer configuration without getting it, before it refuses
 /// clients.
 pub const CONFIG_TIMEOUT: Duration = Duration::from_secs(1);

@@ -71,11 +71,15 @@ impl SharedConfig {
         exceeded.map_or(Ok(()), |it| Err(it.conflict))
     }
 
-    /// Whether a group below level 6 can copy the users and zones.
-    pub(crate) fn is_copyable_below_level_6(&self) -> bool {
-        !self.rights.has_revised_key()
+    /// The level from which a group can copy the users and zones, if that is 6 or more.
+    pub(crate) fn level_to_copy(&self) -> Option<Level> {
+        if self.rights.needs_level_7() {
+            return Some(Level::VERSION_0_6);
+        }
+        let is_plain = !self.rights.has_revised_key()
             && self.rights.trust_rules().is_empty()
-            && self.check_bounds(Level::VERSION_0_4).is_ok()
+            && self.check_bounds(Level::VERSION_0_4).is_ok();
+        (!is_plain).then_some(Level::VERSION_0_5)
     }
 
     /// Checks the bounds after a change. Expired keys remain only so that their users learn of the expiry,

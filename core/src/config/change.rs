@@ -2,8 +2,8 @@
 
 use super::{
     Access, ConfigVersion, ElectionTimeout, Enforcement, GroupChange, KeyHash, Member, Membership,
-    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, TrustRule, TrustRuleId,
-    Verb, Zone,
+    PlannedRole, Policy, Quota, Retention, Right, Role, Rule, SharedConfig, SignOut, TrustRule,
+    TrustRuleId, Verb, Zone,
 };
 use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, Fence, NodeId, Slot};
@@ -159,6 +159,10 @@ pub enum Change {
     Trust(Box<TrustRule>),
     /// Remove a trust rule, and with it its signed keys.
     Untrust(TrustRuleId),
+    /// Like [`Self::Allow`], but the rule also applies to each signed-in name if it has a quota.
+    AllowSignIns(Rule),
+    /// End the signed keys and the waiting claims of one person or job.
+    SignOut(Box<SignOut>),
 }
 
 impl Change {
@@ -179,6 +183,8 @@ impl Change {
             | Self::RemoveApiKey { .. }
             | Self::Trust(_)
             | Self::Untrust(_)
+            | Self::SignOut(_)
+            | Self::AllowSignIns(_)
             | Self::Allow(_)
             | Self::Disallow(_)
             | Self::RemoveUser(_) => true,
@@ -215,6 +221,12 @@ impl Change {
                 | Self::Trust(_)
                 | Self::Untrust(_)
         ) || matches!(self, Self::Group(change) if change.required_level() == Level::VERSION_0_5)
+    }
+
+    /// Whether servers below level 7 cannot read this.
+    pub(crate) fn needs_level_7(&self) -> bool {
+        matches!(self, Self::AllowSignIns(_) | Self::SignOut(_))
+            || matches!(self, Self::Group(change) if change.required_level() == Level::VERSION_0_6)
     }
 
     /// Whether this may change what a user may do, also by a copy from home.
@@ -624,7 +636,9 @@ impl SharedConfig {
             Change::RemoveApiKey { user, hash } => self.rights.withdraw_api_key(user, *hash)?,
             Change::Trust(rule) => self.rights.set_trust_rule(rule)?,
             Change::Untrust(id) => self.rights.remove_trust_rule(*id)?,
+            Change::SignOut(record) => self.rights.add_sign_out(record),
             Change::Allow(rule) => self.add_access_rule(rule)?,
+            Change::AllowSignIns(rule) => self.add_rule_for_sign_ins(rule)?,
             Change::Disallow(rule) => self.rights.remove_rule(rule)?,
             Change::RemoveUser(user) => self.rights.remove_user(user)?,
             Change::Retention(retention) => self.retention = *retention,
@@ -649,6 +663,12 @@ impl SharedConfig {
             return Err(ChangeConflict::NoSuchZone);
         }
         self.rights.add_rule(rule);
+        Ok(())
+    }
+
+    pub(super) fn add_rule_for_sign_ins(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
+        self.add_access_rule(rule)?;
+        self.rights.add_sign_in_quota(rule);
         Ok(())
     }
 

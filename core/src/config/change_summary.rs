@@ -53,7 +53,10 @@ impl Change {
             Self::RemoveApiKey { user, .. } => format!("remove an API key of user {user}"),
             Self::Trust(rule) => format!("set trust rule {} of user {}", rule.id, rule.user),
             Self::Untrust(id) => format!("remove trust rule {id}"),
-            Self::Allow(rule) => format!("give user {} a permission", rule.user),
+            Self::SignOut(record) => format!("sign out {}", record.name()),
+            Self::Allow(rule) | Self::AllowSignIns(rule) => {
+                format!("give user {} a permission", rule.user)
+            }
             Self::Disallow(rule) => format!("remove a permission of user {}", rule.user),
             Self::RemoveUser(user) => format!("remove user {user}"),
             Self::Tunnel(is_on) => format!("set tunnel={}", if *is_on { "on" } else { "off" }),

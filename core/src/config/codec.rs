@@ -3,7 +3,7 @@
 //! ```text
 //! config  = version  cluster  genesis-hash  body  leaving  history  closed  rates  rights  used  retention  directory  extension
 //!           removed-zones  key-warnings  frozen-until  election-timeout  tunnel  key-revisions  withdrawn-keys  trust-rules
-//!           key-deadlines
+//!           key-deadlines  sign-outs  sign-in-quotas
 //! body    = epoch  members  zones  policy  since  node-last  invites  draining
 //! closed  = (zone  access)*       zones that are restricted in what they may begin
 //! rates   = (zone  rate)*         zones that may begin only so much per second
@@ -14,10 +14,10 @@
 //!
 //! Version 1 ends with the history, version 2 with the rates, version 3 with the rights, version 4
 //! with the used invitations, version 5 with the retention, version 6 with the directory, version 7 with
-//! its extension, version 8 with the freeze, and version 9 with the election timeout. The hash of
+//! its extension, version 8 with the freeze, version 9 with the election timeout, and version 10 with the key deadlines. The hash of
 //! a configuration covers the body. If there are restrictions or rights, it also covers `closed` and
 //! `rates`. It covers the rights, the used invitations, the directory, its extension, the removed zones,
-//! the freeze, the tunnel and the trust rules, if there are any, and a retention or election timeout that is not the default.
+//! the freeze, the tunnel, the trust rules and the sign-outs, if there are any, and a retention or election timeout that is not the default.
 //!
 //! The encoding is Postcard: numbers are varints, and texts and lists begin with a varint length.
 //! The fields have the order of their structs. `config/tests.rs` contains encoded examples.
@@ -58,7 +58,9 @@ const VERSION_EXTENSION: u8 = 7;
 const VERSION_FREEZE: u8 = 8;
 /// The version without the tunnel, the revisions and deadlines of API keys, withdrawn keys and trust rules.
 const VERSION_TIMEOUT: u8 = 9;
-const VERSION: u8 = 10;
+/// The version without sign-outs, and without quotas for signed-in names.
+const VERSION_TRUST_RULES: u8 = 10;
+const VERSION: u8 = 11;
 
 /// Why bytes are not a valid configuration.
 #[derive(Clone, Debug, Eq, PartialEq, thiserror::Error)]
@@ -132,6 +134,7 @@ pub(super) fn hashed_bytes(shared: &SharedConfig) -> Vec<u8> {
     }
     body.extend(shared.tunnel.iter().flat_map(serialize));
     body.extend(shared.rights.trust_rules().iter().flat_map(serialize));
+    body.extend(shared.rights.sign_outs().iter().flat_map(serialize));
     body
 }
 
@@ -174,20 +177,27 @@ fn decode_since<'a, T: Default + Deserialize<'a>>(
     }
 }
 
-/// Decodes which API keys were extended or withdrawn, and the trust rules. Returns the rest.
+/// Decodes which API keys were extended or withdrawn, and what concerns sign-ins. Returns the rest.
 fn decode_later_rights<'a>(
     rights: &mut Rights,
     version: u8,
     bytes: &'a [u8],
 ) -> Result<&'a [u8], FormError> {
-    let (revisions, rest): (Vec<_>, _) = decode_since(VERSION, version, bytes)?;
+    let (revisions, rest): (Vec<_>, _) = decode_since(VERSION_TRUST_RULES, version, bytes)?;
     rights.set_key_revisions(&revisions);
-    let (withdrawn, rest) = decode_since(VERSION, version, rest)?;
+    let (withdrawn, rest) = decode_since(VERSION_TRUST_RULES, version, rest)?;
     rights.set_withdrawn_keys(withdrawn);
-    let (trust_rules, rest) = decode_since(VERSION, version, rest)?;
+    let (trust_rules, rest) = decode_since(VERSION_TRUST_RULES, version, rest)?;
     rights.set_trust_rules(trust_rules);
-    let (deadlines, rest): (Vec<_>, _) = decode_since(VERSION, version, rest)?;
+    let (deadlines, rest): (Vec<_>, _) = decode_since(VERSION_TRUST_RULES, version, rest)?;
     rights.set_key_deadlines(&deadlines);
+    let (sign_outs, rest) = decode_since(VERSION, version, rest)?;
+    rights.set_sign_outs(sign_outs);
+    let (positions, rest): (Vec<_>, _) = decode_since(VERSION, version, rest)?;
+    rights.set_sign_in_quota_positions(&positions);
+    if !positions.is_empty() && rights.sign_in_quota_positions() != positions {
+        return Err(FormError::Impossible("a quota belongs to no permission"));
+    }
     Ok(rest)
 }
 
@@ -240,12 +250,16 @@ impl SharedConfig {
         if version >= VERSION_TIMEOUT {
             bytes.extend(serialize(&self.election_timeout));
         }
-        if version >= VERSION {
+        if version >= VERSION_TRUST_RULES {
             bytes.extend(serialize(&self.tunnel));
             bytes.extend(serialize(&self.rights.key_revisions()));
             bytes.extend(serialize(&self.rights.withdrawn_keys()));
             bytes.extend(serialize(&self.rights.trust_rules()));
             bytes.extend(serialize(&Vec::from_iter(self.rights.key_deadlines())));
+        }
+        if version >= VERSION {
+            bytes.extend(serialize(&self.rights.sign_outs()));
+            bytes.extend(serialize(&self.rights.sign_in_quota_positions()));
         }
         assert!(
             bytes.len() <= CONFIG_BYTES_MAX,
@@ -280,7 +294,7 @@ impl SharedConfig {
         rights.set_key_warnings(&key_warnings);
         let (frozen_until, rest) = decode_since(VERSION_FREEZE, found, rest)?;
         let (election_timeout, rest) = decode_since(VERSION_TIMEOUT, found, rest)?;
-        let (tunnel, rest) = decode_since(VERSION, found, rest)?;
+        let (tunnel, rest) = decode_since(VERSION_TRUST_RULES, found, rest)?;
         let rest = decode_later_rights(&mut rights, found, rest)?;
         if !rest.is_empty() {
             return Err(FormError::Trailing { extra: rest.len() });
@@ -329,6 +343,9 @@ impl SharedConfig {
     /// long as possible.
     fn format_version(&self) -> u8 {
         let mut made = self.history.iter().map(|past| &past.change);
+        if self.rights.needs_level_7() || made.clone().any(Change::needs_level_7) {
+            return VERSION;
+        }
         if self.tunnel.is_some()
             || self.rights.has_revised_key()
             || self.rights.key_deadlines().any(|it| it.is_some())
@@ -336,7 +353,7 @@ impl SharedConfig {
             || !self.rights.withdrawn_keys().is_empty()
             || made.clone().any(Change::needs_level_6)
         {
-            return VERSION;
+            return VERSION_TRUST_RULES;
         }
         let sets_timeout = |change: &Change| matches!(change, Change::ElectionTimeout(_));
         if self.election_timeout != ElectionTimeout::default() || made.clone().any(sets_timeout) {
@@ -472,7 +489,8 @@ impl Change {
                 right.as_ref().map_or(Ok(()), Right::check)
             }
             Self::SetApiKey { user, .. } | Self::RemoveApiKey { user, .. } => check_user_name(user),
-            Self::Allow(rule) | Self::Disallow(rule) => rule.check(),
+            Self::Allow(rule) | Self::AllowSignIns(rule) | Self::Disallow(rule) => rule.check(),
+            Self::SignOut(record) => record.check(),
             Self::Trust(rule) => rule.check(),
             Self::Retention(retention) => retention.check(),
             Self::ElectionTimeout(timeout) => timeout.check(),

@@ -24,11 +24,15 @@ mod api_key_expiry;
 mod api_key_usage;
 mod api_keys;
 mod indexed_list;
+mod narrowing;
 mod on_behalf_of;
 mod permission_hint;
 mod permitted_locks;
 mod principal;
 mod rule_lookup;
+mod shared_issuers;
+mod sign_in_quotas;
+mod sign_outs;
 mod signed_key;
 mod token_claims;
 mod trust_rules;
@@ -42,6 +46,7 @@ pub(crate) use on_behalf_of::delegating_service_of;
 pub(crate) use permission_hint::grant_command_hint;
 pub use permitted_locks::{OwnedPermittedLocks, PermittedLocks};
 pub use principal::{KeyHash, Principal, Unauthenticated, User};
+pub use sign_outs::{SignOut, SignOutError};
 pub use signed_key::{KeySigner, SignedKey, SignedProof};
 pub use token_claims::TokenClaims;
 pub use trust_rules::{ClaimCondition, TrustRule, TrustRuleId};
@@ -307,6 +312,12 @@ pub struct Rights {
     /// Stored and hashed apart.
     #[serde(skip)]
     trust_rules: Vec<TrustRule>,
+    /// Stored and hashed apart.
+    #[serde(skip)]
+    sign_outs: IndexedList<SignOut>,
+    /// The rules that apply to signed-in names despite their quotas. Stored apart, and not hashed.
+    #[serde(skip)]
+    sign_in_quotas: IndexedList<Rule>,
 }
 
 /// Checks the name of a user that an API key or a certificate proves.
@@ -361,6 +372,10 @@ impl Rights {
         verbs.any(|verb| verb == Verb::Backup)
     }
 
+    pub(super) fn needs_level_7(&self) -> bool {
+        !self.sign_outs.is_empty() || !self.sign_in_quotas.is_empty()
+    }
+
     pub(super) const fn set_enforcement(&mut self, enforcement: Enforcement) {
         self.enforcement = enforcement;
     }
@@ -380,19 +395,23 @@ impl Rights {
     pub(super) fn remove_rule(&mut self, rule: &Rule) -> Result<(), ChangeConflict> {
         self.find_equivalent_rule(rule)
             .ok_or(ChangeConflict::NoSuchRule)?;
-        self.rules.retain(|known| !known.eq_ignoring_quota(rule));
+        self.retain_rules(|known| !known.eq_ignoring_quota(rule));
         Ok(())
     }
 
     pub(super) fn retain_zones(&mut self, is_kept: impl Fn(&ZoneId) -> bool) {
-        self.rules.retain(|it| it.right.zone.iter().all(&is_kept));
+        self.retain_rules(|rule| rule.right.zone.iter().all(&is_kept));
+    }
+
+    fn retain_rules(&mut self, is_kept: impl Fn(&Rule) -> bool) {
+        self.rules.retain(&is_kept);
+        self.sign_in_quotas.retain(is_kept);
     }
 
     /// Removes a user's API keys and trust rules, and the rules for exactly this name, with or without `+*`.
     pub(super) fn remove_user(&mut self, user: &str) -> Result<(), ChangeConflict> {
         let before = self.rules.len() + self.keys.len() + self.trust_rules.len();
-        self.rules
-            .retain(|rule| rule.user != user && rule.delegating_service() != Some(user));
+        self.retain_rules(|rule| rule.user != user && rule.delegating_service() != Some(user));
         self.keys.retain(|key| key.user != user);
         self.trust_rules.retain(|rule| rule.user != user);
         let has_changed = self.rules.len() + self.keys.len() + self.trust_rules.len() < before;
@@ -410,6 +429,7 @@ impl Rights {
         }
         self.rules.iter().try_for_each(Rule::check)?;
         self.trust_rules.iter().try_for_each(TrustRule::check)?;
+        self.sign_outs.iter().try_for_each(SignOut::check)?;
         self.keys
             .iter()
             .try_for_each(|key| check_user_name(&key.user))?;

@@ -275,7 +275,10 @@ impl SharedConfig {
         self.tunnel = None;
         self.rights.set_withdrawn_keys(Vec::new());
         for past in &mut self.history {
-            if matches!(past.change, Change::ElectionTimeout(_)) || past.change.needs_level_6() {
+            if matches!(past.change, Change::ElectionTimeout(_))
+                || past.change.needs_level_6()
+                || past.change.needs_level_7()
+            {
                 past.change = Change::Policy(self.policy.clone());
             }
         }

@@ -1,6 +1,7 @@
 //! Every configuration that can be constructed is valid.
 
 use super::*;
+use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, ZoneId};
 use crate::base::limits::{ADDRESS_BYTES_MAX, CONFIG_HISTORY_MAX, LOCATION_BYTES_MAX, ZONES_MAX};
 use crate::base::time::ClusterTime;
@@ -9,6 +10,15 @@ use core::num::NonZeroU32;
 use proptest::prelude::*;
 
 const GOLDEN: &str = "0107070707070707070707070707070707b0caeaccfec1c691130103010000000000000201700163016802617500000300000000000002000764656661756c74000000010470726f6401640000020861752e706572746800030000000305c9a49d82d9ff8b981a0503616e6e010470726f6401640000ac02efca8996a5d1f2d70cac0203616e6e00020170016301680261750000ad02e1cce1b883db9ba1e201ad0203616e6e02020861752e7065727468";
+const GOLDEN_SIGN_OUT: &str = "0b07070707070707070707070707070707b0caeaccfec1c6911301030100000000000002000000000000030000000000\
+    0001000764656661756c74000000000000030000000405ba99d0bff7c08fdc7d0503616e6e1b01010101027161156874\
+    7470733a2f2f6c6f67696e2e6578616d706c65056c6f636b73010667726f757073013103737562904e000006bf8ef9ca\
+    97a59facf0010603616e6e1102716101000001050007c9a7a7ed88a6f4a2ab010703616e6e1d02716101000001050008\
+    fec6ffdeff94dd9a5f0803616e6e1e03616e6e49915e0d7d4b402e3017d0101568747470733a2f2f6c6f67696e2e6578\
+    616d706c6503737562808080808020f0a2848080200000000102716101000001050000008090fbd30980808080040000\
+    0000000000000000000000960100000001010101010271611568747470733a2f2f6c6f67696e2e6578616d706c65056c\
+    6f636b73010667726f757073013103737562904e0000000103616e6e49915e0d7d4b402e3017d0101568747470733a2f\
+    2f6c6f67696e2e6578616d706c6503737562808080808020f0a2848080200100";
 const GOLDEN_RETENTION: &str = "0507070707070707070707070707070707b0caeaccfec1c69113010301000000000000020000000000000300000000000001000764656661756c74000000000000030000000105f8f680bcfee398ec450503616e6e14e0d403808040000000000000e0d403808040";
 
 fn member(node: u64) -> Member {
@@ -292,6 +302,66 @@ fn golden_bytes() {
     assert_eq!(SharedConfig::parse(&genesis().encode()), Ok(genesis()));
 }
 
+fn permission_with_quota() -> Rule {
+    let mut right = Right::unrestricted(Verb::Lock);
+    right.quota.locks = NonZeroU32::new(5);
+    let user = "qa".into();
+    Rule { user, right }
+}
+
+/// What version 0.5 stores for a quota of a user with a trust rule.
+fn with_earlier_quota() -> SharedConfig {
+    let trusting = changed(
+        &genesis(),
+        5,
+        &Change::Trust(TrustRule::sample("qa", 1).into()),
+    )
+    .unwrap();
+    changed(&trusting, 6, &Change::Allow(permission_with_quota())).unwrap()
+}
+
+#[test]
+fn an_earlier_quota_reaches_signed_in_names_only_once_it_is_repeated() {
+    let rule = permission_with_quota();
+    let earlier = with_earlier_quota();
+    let repeated = changed(&earlier, 7, &Change::AllowSignIns(rule.clone())).unwrap();
+    let removed = changed(&repeated, 8, &Change::Disallow(rule.clone())).unwrap();
+    let added_again = changed(&removed, 9, &Change::Allow(rule.clone())).unwrap();
+    assert_eq!(earlier.encode()[0], 10);
+    for (shared, excluded) in [
+        (earlier, Some("qa")),
+        (repeated, None),
+        (added_again, Some("qa")),
+    ] {
+        let stored = SharedConfig::parse(&shared.encode()).unwrap();
+        assert_eq!(stored.rights().sign_in_user_excluded_from(&rule), excluded);
+        assert_eq!(
+            stored.rights().rights_of("qa+ann").next().is_none(),
+            excluded.is_some()
+        );
+    }
+}
+
+#[test]
+fn a_sign_out_and_a_quota_for_sign_ins_have_golden_bytes_of_version_11() {
+    let shared = changed(
+        &with_earlier_quota(),
+        7,
+        &Change::AllowSignIns(permission_with_quota()),
+    )
+    .unwrap();
+    let record = shared
+        .rights()
+        .plan_sign_out("ann", crate::base::time::TimeOfDay::from_millis(1 << 40));
+    let sign_out = Change::SignOut(record.unwrap().into());
+    let shared = changed(&shared, 8, &sign_out).unwrap();
+    let bytes = shared.encode();
+    assert_eq!(to_hex(&bytes), GOLDEN_SIGN_OUT);
+    assert_eq!(SharedConfig::parse(&bytes), Ok(shared.clone()));
+    assert!((0..bytes.len()).all(|len| SharedConfig::parse(&bytes[..len]).is_err()));
+    assert!(sign_out.needs_level_7() && shared.level_to_copy() == Some(Level::VERSION_0_6));
+}
+
 fn retention(age_ms: u64, bytes: u64) -> Change {
     Change::Retention(Retention { age_ms, bytes })
 }
@@ -502,10 +572,10 @@ fn every_cut_and_every_addition_is_refused() {
         SharedConfig::parse(&longer),
         Err(FormError::Trailing { extra: 1 })
     );
-    let later = [&[11], &bytes[1..]].concat();
+    let later = [&[12], &bytes[1..]].concat();
     assert_eq!(
         SharedConfig::parse(&later),
-        Err(FormError::Version { found: 11 })
+        Err(FormError::Version { found: 12 })
     );
 }
 

@@ -1,7 +1,7 @@
-//! Refuses a change that a group below level 6 could not copy. That group would miss all later changes,
+//! Refuses a change that a group with a lower level could not copy. That group would miss all later changes,
 //! among them the removal of a user.
 //!
-//! A level never falls, so each server of home asks a group only until it has seen level 6 there. A new group
+//! A level never falls, so each server of home asks a group only until it has seen the needed level there. A new group
 //! has the level of home.
 
 use super::supersession::inquire;
@@ -24,40 +24,44 @@ pub async fn check_groups_can_copy(
     change: &Change,
 ) -> Result<(), GroupError> {
     let directory = shared.directory();
-    if directory.is_empty() || !directory.is_home() || !shared.is_copyable_below_level_6() {
+    if directory.is_empty() || !directory.is_home() {
         return Ok(());
     }
     let last = shared.version().change;
     let next = shared.apply_at_level(level, Slot::new(last.get()).next(), now, "", last, change);
-    if next.ok().is_none_or(|it| it.is_copyable_below_level_6()) {
-        return Ok(());
+    match next.ok().and_then(|next| next.level_to_copy()) {
+        Some(needed) if Some(needed) > shared.level_to_copy() => {
+            check_groups_have_level(network, shared, needed).await
+        }
+        Some(_) | None => Ok(()),
     }
-    check_groups_have_level_6(network, shared).await
 }
 
 /// At home: asks each other group that runs for its level.
-pub async fn check_groups_have_level_6(
+pub async fn check_groups_have_level(
     network: &impl Network,
     shared: &SharedConfig,
+    needed: Level,
 ) -> Result<(), GroupError> {
+    let needed = needed.get();
     let directory = shared.directory();
     let mut result = Ok(());
     for (id, group) in directory.groups() {
-        if !directory.is_running(*id)
-            || network.with_state(|it| it.clusters_at_level_6.contains(&group.cluster()))
-        {
+        let known = network.with_state(|state| state.group_levels.get(&group.cluster()).copied());
+        if !directory.is_running(*id) || known >= Some(needed) {
             continue;
         }
-        let reason = match inquire(network, shared, *id).await {
-            Ok(answer) if answer.level >= Level::VERSION_0_5.get() => {
-                network.with_state(|it| it.clusters_at_level_6.insert(answer.cluster));
-                continue;
-            }
+        let answer = inquire(network, shared, *id).await;
+        if let Ok(answer) = &answer {
+            network.with_state(|state| state.group_levels.insert(answer.cluster, answer.level));
+        }
+        let reason = match answer {
+            Ok(answer) if answer.level >= needed => continue,
             Ok(answer) => format!("it has level {}", answer.level),
             Err(error) => error.to_string(),
         };
         result = result.and(Err(GroupError::Refused(format!(
-            "this needs level 6 in all groups: start or upgrade group {} ({reason})",
+            "this needs level {needed} in all groups: start or upgrade group {} ({reason})",
             group.name()
         ))));
     }
@@ -70,7 +74,11 @@ pub async fn learn_group_levels(node: &impl OwnNode) -> Infallible {
         let config = node.config();
         let shared = config.shared();
         let is_needed = shared.directory().is_home() && shared.directory().is_upgraded();
-        match is_needed && check_groups_have_level_6(node, shared).await.is_err() {
+        match is_needed
+            && check_groups_have_level(node, shared, Level::LATEST)
+                .await
+                .is_err()
+        {
             true => node.sleep(CHECK_INTERVAL).await,
             false => node.wait_for_change(shared.version().change).await,
         }

@@ -191,15 +191,15 @@ pub(super) async fn register_restored_group(
     loop {
         // Home may be restored meanwhile, at other addresses.
         let addresses = match fetch_config(network, home, join.to_vec()).await {
-            Ok((joined, _))
-                if level < Level::VERSION_0_5 && !joined.is_copyable_below_level_6() =>
-            {
-                return Err(
-                    "the users of home need level 6: remove --max-level and TENURE_MAX_LEVEL"
-                        .into(),
-                );
-            }
-            Ok((joined, _)) => home_addresses(&joined),
+            Ok((joined, _)) => match joined.level_to_copy().filter(|needed| level < *needed) {
+                Some(needed) => {
+                    let needed = needed.get();
+                    return Err(format!(
+                        "the users of home need level {needed}: remove --max-level and TENURE_MAX_LEVEL"
+                    ));
+                }
+                None => home_addresses(&joined),
+            },
             Err(GroupError::Refused(reason)) => return Err(reason),
             Err(error) => {
                 pause(

@@ -214,6 +214,8 @@ const fn right_for_change(change: &Change) -> RequiredRight<'_> {
         | Change::RemoveApiKey { .. }
         | Change::Trust(_)
         | Change::Untrust(_)
+        | Change::SignOut(_)
+        | Change::AllowSignIns(_)
         | Change::Allow(_)
         | Change::Disallow(_)
         | Change::RemoveUser(_)

@@ -338,6 +338,7 @@ impl Operation {
         of_values.max(schema!(since [match self] {
             Self::Acquire(claim) => claim.level_of_options().max(claim.parts.level_of_worker_selector()),
             Self::Configure(Configure { change: Change::Group(change), .. }) => change.required_level(),
+            Self::Configure(configure) if configure.change.needs_level_7() => Level::VERSION_0_6,
             Self::Configure(configure) if configure.change.needs_level_6() => Level::VERSION_0_5,
             Self::Configure(configure) if configure.change.names_backup_right() => Level::VERSION_0_3,
             Self::Configure(configure) if configure.change.is_of_rights() => Level::IN_TIME,

@@ -11,7 +11,6 @@ use super::Violations;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::ids::{Fence, SessionId, ZoneId};
-use tenure_core::base::limits::LONG_LEASE_MS;
 use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Grant};

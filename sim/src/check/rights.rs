@@ -24,6 +24,8 @@ const LATE: Duration = LEADERLESS_TIMEOUT.saturating_add(REQUEST_TIMEOUT);
 pub struct RightsChecker {
     past: VecDeque<(ClusterTime, config::Rights)>,
     last: Option<(ChangeId, config::Rights)>,
+    /// The change and the time of each name's last sign-out.
+    sign_outs: BTreeMap<String, (ChangeId, ClusterTime)>,
 }
 
 impl RightsChecker {
@@ -51,8 +53,11 @@ impl RightsChecker {
                 let mut keys = locks_needing_rights(&command.operation).into_iter();
                 keys.all(|key| may_lock(rights, &user, key))
             };
+            // The retry of a pool's claim may name devices that it has lost. The machine drops those.
+            let is_for_pool =
+                matches!(&command.operation, Operation::Acquire(claim) if claim.pool.is_some());
             errors.check(
-                known.any(may),
+                is_for_pool || known.any(may),
                 "no user takes a lock without a right",
                 || format!("{user}: {:?}", command.operation),
             );
@@ -108,6 +113,11 @@ impl RightsChecker {
                 || format!("{user}: {claim:?}"),
             );
         }
+        errors.check(
+            !self.is_signed_out(command, now),
+            "the claims of a person end with a sign-out",
+            || format!("{user}: {:?}", command.operation),
+        );
         let may = |rights: &config::Rights| {
             let mut keys = locks_needing_rights(&command.operation).into_iter();
             keys.all(|key| may_lock(rights, &user, key))
@@ -119,11 +129,28 @@ impl RightsChecker {
         );
     }
 
+    /// Whether the user of a command was signed out after the server's check, and before `now`.
+    pub fn is_signed_out(&self, command: &Command, now: ClusterTime) -> bool {
+        let sign_out = self
+            .sign_outs
+            .get(&*String::from_utf8_lossy(&command.principal));
+        sign_out.is_some_and(|(change, at)| {
+            Some(*change) > command.validity.checked_config && *at < now
+        })
+    }
+
     /// Records the rights after an entry.
     pub fn record_rights(&mut self, now: ClusterTime, shared: &SharedConfig) {
         let change = shared.version().change;
         if self.last.as_ref().is_some_and(|(last, _)| *last == change) {
             return;
+        }
+        if let Some(config::Change::SignOut(record)) =
+            shared.history().next_back().map(|past| &past.change)
+        {
+            let names = shared.rights().names_signed_out_by(record);
+            self.sign_outs
+                .extend(names.into_iter().map(|name| (name, (change, now))));
         }
         let next = (change, shared.rights().clone());
         if let Some((_, rights)) = self.last.replace(next) {

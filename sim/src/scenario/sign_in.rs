@@ -17,13 +17,15 @@ pub(crate) fn sign_in(user: &str, request: &mut Request, scene: &ClientContext<'
     if request.principal == Principal::Local {
         return;
     }
-    let rules = scene.checkers.replay.shared_config().rights().trust_rules();
-    let rule = rules
+    let rights = scene.checkers.replay.shared_config().rights();
+    let rule = rights
+        .trust_rules()
         .iter()
         .find(|it| it.user == user)
         .cloned()
         .unwrap_or_default();
     let key = Secrets::new(TOKEN_KEY).key_signer().issue(
+        rights,
         &rule,
         NAME,
         true_time_of_day(scene.now),
@@ -39,6 +41,7 @@ pub(crate) const fn mark_of_refusal(failure: &Failure) -> Mark {
     match failure {
         Failure::Unauthenticated(Unauthenticated::SignInExpired { .. }) => Mark::SignInExpired,
         Failure::Unauthenticated(Unauthenticated::TrustRuleRemoved) => Mark::TrustRuleRemoved,
+        Failure::Unauthenticated(Unauthenticated::SignedOut) => Mark::SignedOut,
         _ => Mark::UserRefused,
     }
 }

@@ -4,8 +4,10 @@ use super::event_queue::Event;
 use super::setting_changes::rate_removal;
 use super::{Phase, World, lock_key};
 use crate::Nanos;
-use crate::scenario::MS;
+use crate::check::log_replay::true_time_of_day;
+use crate::scenario::{MS, sign_in};
 use crate::workload::{SPARE_PREFIX, SPARE_SUBPREFIX, ZONE, user_name};
+use tenure_core::base::feature_level::Level;
 use tenure_core::config::{
     Change, ClaimCondition, Enforcement, Locks, Right, Rights, Rule, SharedConfig, TrustRule,
     TrustRuleId, UserQuota, Verb,
@@ -18,6 +20,10 @@ const POLL_EVERY: Nanos = 100 * MS;
 const QUICK_POLL_EVERY: Nanos = 20 * MS;
 /// How often each trust rule is replaced.
 const TRUST_RULE_LIFE: Nanos = 5_000 * MS;
+/// How often one person is signed out.
+const SIGN_OUT_EVERY: Nanos = 3_300 * MS;
+/// The user of that person. It has an issuer of its own, since all people have one name.
+const LEAVER: usize = 1;
 /// A user, and a lock that it may not have until the end.
 const NEVER: (usize, usize) = (0, 0);
 
@@ -78,6 +84,9 @@ impl World {
         {
             return Some(change);
         }
+        if let Some(change) = self.due_sign_out(rights) {
+            return Some(change);
+        }
         let locks = 0..self.plan.load.keys;
         let all = (0..self.plan.users).flat_map(|who| locks.clone().map(move |lock| (who, lock)));
         let mut changes = all.filter_map(|(who, lock)| {
@@ -109,7 +118,7 @@ impl World {
                 if is_brief { generation as u8 } else { 0 },
             ]),
             user: user_name(who),
-            issuer: "https://login.example".into(),
+            issuer: format!("https://login.example/{}", who == LEAVER),
             audience: "locks".into(),
             claims: ClaimCondition::parse("groups=qa").into_iter().collect(),
             name_claim: "sub".into(),
@@ -128,6 +137,18 @@ impl World {
             Some(known) => (known.id != wanted.id).then_some(Change::Untrust(known.id)),
             None => Some(Change::Trust(Box::new(wanted))),
         }
+    }
+
+    /// The person signs in again with the next request.
+    fn due_sign_out(&self, rights: &Rights) -> Option<Change> {
+        let user = user_name(LEAVER);
+        let is_due = self.phase == Phase::Safety
+            && self.now % SIGN_OUT_EVERY < POLL_EVERY
+            && self.checkers.replay.level() >= Level::VERSION_0_6
+            && rights.has_trust_rule_for(&user);
+        let name = is_due.then(|| format!("{user}+{}", sign_in::NAME))?;
+        let record = rights.plan_sign_out(&name, true_time_of_day(self.now));
+        Some(Change::SignOut(Box::new(record.ok()?)))
     }
 
     /// All users may lock under a prefix. Only the first may force there, and the second in a part of it.

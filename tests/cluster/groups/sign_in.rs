@@ -37,7 +37,7 @@ fn a_key_from_a_second_group_works_in_all_zones_until_its_rule_is_removed() {
     let run = |server, words: &str| {
         let mut command = groups.command(tenure(), server, words);
         command
-            .env("TENURE_API_KEY", &key)
+            .env("TENURE_API_KEY", format!("@{}", file.display()))
             .env("TENURE_DISCOVERY", "off")
             .output()
             .expect("it runs")
@@ -51,6 +51,27 @@ fn a_key_from_a_second_group_works_in_all_zones_until_its_rule_is_removed() {
             let lock = send(server, &format!("GET /v1/zones/{zone}/locks/{name}")).json();
             assert_eq!(lock["holders"][0]["user"], "ci+web", "{lock}");
         }
+    }
+    groups.operate(HOME, "user sign-out web");
+    wait_until("perth has the sign-out", || {
+        groups
+            .send(
+                PERTH,
+                "GET /v1/zones/shop/locks",
+                &[("Authorization", &bearer)],
+            )
+            .status
+            == 401
+    });
+    assert!(signs_in(&groups));
+    let key = fs::read_to_string(&file).expect("it was saved");
+    let bearer = format!("Bearer {key}");
+    let send = |server, request: &str| groups.send(server, request, &[("Authorization", &bearer)]);
+    for (server, zone) in forwarded {
+        assert_eq!(
+            send(server, &format!("GET /v1/zones/{zone}/locks")).status,
+            200
+        );
     }
     let id = added.split_whitespace().last().expect("it prints the ID");
     groups.operate(PERTH, &format!("user untrust {id}"));

@@ -29,6 +29,13 @@ async def an_api_key_gives_its_rights(s: Scene) -> None:
 
 
 @tls_only
+async def a_job_with_only_an_id_token_is_told_how_to_get_a_key(s: Scene) -> None:
+    client = await s.client_in(await s.own_driver(TENURE_ID_TOKEN="a.b.c"), api_key=None)
+    error = await refused(client.lock(s.name), "unauthenticated")
+    assert "tenure login --key-file" in error.detail, error
+
+
+@tls_only
 async def a_wrong_api_key_is_refused_although_a_server_is_silent(s: Scene) -> None:
     s.avoid_kills()
     assert s.cluster.api_key

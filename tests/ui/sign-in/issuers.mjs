@@ -1,7 +1,7 @@
 // The issuers of ID tokens. `oidc-provider` is an independent, certified implementation of OpenID Connect.
 // The tokens of jobs follow GitHub's "OpenID Connect reference" and GitLab's "Authentication using ID tokens".
 
-import { generateKeyPairSync, randomUUID, sign } from "node:crypto";
+import { constants, generateKeyPairSync, randomUUID, sign } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:https";
 import OidcProvider from "oidc-provider";
@@ -18,21 +18,33 @@ export async function listen(server) {
   return `127.0.0.1:${server.address().port}`;
 }
 
+const CURVES = { ES256: "P-256", ES384: "P-384" };
+
 export class SigningKey {
   #kid = randomUUID();
-  #pair = generateKeyPairSync("rsa", { modulusLength: 2048 });
+  #alg;
+  #pair;
+
+  constructor(alg = "RS256") {
+    this.#alg = alg;
+    const type = alg === "EdDSA" ? "ed25519" : CURVES[alg] ? "ec" : "rsa";
+    this.#pair = generateKeyPairSync(type, { modulusLength: 2048, namedCurve: CURVES[alg] });
+  }
 
   /** @param {"publicKey" | "privateKey"} half */
-  jwks(half) {
-    return { keys: [{ ...this.#pair[half].export({ format: "jwk" }), kid: this.#kid, alg: "RS256", use: "sig" }] };
+  jwks(half, changes = {}) {
+    return { keys: [{ ...this.#pair[half].export({ format: "jwk" }), kid: this.#kid, alg: this.#alg, use: "sig", ...changes }] };
   }
 
   /** @param {object} claims */
   token(claims, kid = this.#kid) {
+    const alg = this.#alg;
     const iat = Math.floor(Date.now() / 1000);
-    const parts = [{ typ: "JWT", alg: "RS256", kid }, { jti: randomUUID(), iat, nbf: iat - 5, exp: iat + 300, ...claims }];
+    const parts = [{ typ: "JWT", alg, kid }, { jti: randomUUID(), iat, nbf: iat - 5, exp: iat + 300, ...claims }];
     const text = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
-    return `${text}.${sign("sha256", Buffer.from(text), this.#pair.privateKey).toString("base64url")}`;
+    const pss = alg.startsWith("PS") && { padding: constants.RSA_PKCS1_PSS_PADDING, saltLength: constants.RSA_PSS_SALTLEN_DIGEST };
+    const key = { key: this.#pair.privateKey, dsaEncoding: "ieee-p1363", ...pss };
+    return `${text}.${sign(alg === "EdDSA" ? null : `sha${alg.slice(2)}`, Buffer.from(text), key).toString("base64url")}`;
   }
 }
 

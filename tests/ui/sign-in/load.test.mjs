@@ -1,4 +1,4 @@
-// Many logins, and a provider that fails or changes its key. A server asks a provider again only after a minute.
+// Many logins, and a provider that fails or changes its key. A server asks a provider again only after five seconds.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -60,7 +60,9 @@ test("a provider's new key replaces its old one, and signed keys stay valid", OP
   const { keys } = await site.login(old);
   site.provider.rotateKey();
   await untilJobsSignIn();
-  assert.equal((await site.login(old)).status, 401);
+  let status;
+  while ((status = (await site.login(old)).status) === 503) await setTimeout(1000); // until it may ask for the keys again
+  assert.equal(status, 401);
   assert.equal((await site.get("me", keys[0].api_key)).user, "robots+robot");
   const page = await open(browser, `${site.url}/ui?zone=shop`);
   await signIn(page, "ann");
@@ -98,12 +100,13 @@ test("a flood of bad tokens and codes spares a holder and the provider", OPTIONS
     assert.match(String((await site.login(kinds[number % kinds.length](`bad${sent++}`))).status), /401|429|503/);
   });
   const minutes = Math.ceil((performance.now() - begun) / MINUTE);
+  const fetches = Math.ceil((performance.now() - begun) / 5000);
   const { requests } = site.provider;
   const redemptions = requests.filter((path) => path === "/token").length;
   context.diagnostic(`${sent} bad logins caused ${requests.length} requests, ${redemptions} of them for codes`);
   site.write("over", "");
   await holder;
-  assert.ok(redemptions > 0 && redemptions <= 10 + minutes && requests.length - redemptions <= minutes, requests.join());
+  assert.ok(redemptions > 0 && redemptions <= 10 + minutes && requests.length - redemptions <= fetches, requests.join());
 });
 
 test("the log and the history have no code, token or key", () => site.assertNoSecretsRecorded());

@@ -133,6 +133,20 @@ test("a tab with a pasted key keeps it, and a waiting tab follows a sign-in", as
   await showsUser(pasted, (await site.get("me")).user);
 });
 
+test("a dashboard below another path of the host gets no key", async () => {
+  const url = await site.startProxy(`location /other/ { rewrite ^/other(/.*) $1 break; proxy_pass https://tenure; }\n`, 8444);
+  const page = await open(browser, `${url}/ui?zone=shop`);
+  const keys = [];
+  page.on("request", (request) => request.url().includes("/other/") && keys.push(request.headers().authorization));
+  await page.getByLabel("API key").fill(site.adminKey);
+  await button(page, "Log in").click();
+  await button(page, "Log out").waitFor();
+  await page.evaluate(async (key) => (await import("./ui/ask.js")).shareKey(key), site.adminKey);
+  await page.goto(`${url}/other/ui?zone=shop`);
+  await page.getByLabel("API key").waitFor();
+  assert.deepEqual(new Set(keys), new Set([undefined]));
+});
+
 test("the guide's proxy names the person, whatever the browser claims", async () => {
   await site.configure("tenure user add portal --allow 'lock staging/*' >portal.key");
   site.write("people", "ann:{PLAIN}password\n");

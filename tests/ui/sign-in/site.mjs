@@ -32,12 +32,14 @@ export class Site {
   #folder = mkdtempSync(join(tmpdir(), "tenure-sign-in-"));
   #children = [];
   #agent;
+  #issuers;
 
   path = (name) => join(this.#folder, name);
   read = (name) => readFileSync(this.path(name), "utf8");
   write = (name, text) => writeFileSync(this.path(name), text, { mode: 0o700 });
 
-  async start() {
+  /** @param {(tls: object) => Promise<string[]>} startIssuers Starts further providers that take the client secret, and returns their URLs. */
+  async start(startIssuers = async () => []) {
     symlinkSync(resolve(process.env.TENURE), this.path("tenure"));
     const issue = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes";
     await this.shell(`mkdir tls; ${issue} -subj /CN=company -keyout ca.key -out company-ca.crt
@@ -46,6 +48,7 @@ export class Site {
     this.tls = { key: this.read("tls/tls.key"), cert: this.read("tls/tls.crt") };
     this.#agent = new Agent({ keepAlive: true, timeout: 4000, secureContext: createSecureContext({ ca: this.read("company-ca.crt") }) });
     this.provider = await new Provider().start({ tls: this.tls, dashboard: `${this.url}/ui`, hasSecret: LAYOUT !== "direct" });
+    this.#issuers = await startIssuers(this.tls);
     this.write("client-secret", `${CLIENT_SECRET}\n`);
     this.write("jobs.json", JSON.stringify(this.jobKey.jwks("publicKey")));
     this.pid = this.#serve("home", PORT, "").pid;
@@ -135,6 +138,7 @@ export class Site {
   #serve(name, port, joining) {
     const people = this.localize(example("Server settings", "toml"));
     const issuers = [GITHUB, GITLAB].map(({ iss }) => `[[issuer]]\nurl = "${iss}"\njwks_file = "jobs.json"`);
+    issuers.push(...this.#issuers.map((url) => people.replace(this.provider.url, url)));
     const own = LAYOUT === "direct" ? ['tls = "tls"', people.replace(/client_secret_file.*/, "")] : [people];
     this.write(`${name}.toml`, [`data = "${name}"`, `listen = "${HOST}:${port}"`, "require_keys = true", ...own, ...issuers, joining].join("\n"));
     return this.#spawn(this.path("tenure"), ["serve", "--config", `${name}.toml`, ...(joining ? [] : ["--bootstrap"])]);

@@ -5,7 +5,8 @@ use crate::connect::credentials::describe_dial_error;
 use crate::connect::http::SLOW_CONNECT_TIMEOUT;
 use crate::connect::probe::{self, is_native_port};
 use crate::connect::saved_login::{
-    self, LoginAddresses, SavedLogin, valid_addresses, write_private_file,
+    self, LoginAddresses, SavedLogin, valid_addresses, write_file_with_permissions,
+    write_private_file,
 };
 use crate::connect::sign_in::{LoginServers, browser, id_token};
 use crate::output::duration::format_duration_rounded_up;
@@ -81,20 +82,18 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         true => id_token::exchange(&servers).await?,
         false => browser::sign_in(&servers, !login.no_browser).await?,
     };
-    let write = |file: &Path, text: &str| {
-        write_private_file(file, text.as_bytes())
-            .map_err(Exit::with_subject(Code::System, file.display()))
-    };
     if login.key_file.is_some() {
-        write(&file, &key.api_key)?;
+        // The program that reads the file may run under another account.
+        let permissions = fs::metadata(&file).map(|old| old.permissions());
+        write_file_with_permissions(&file, key.api_key.as_bytes(), permissions.ok())
+            .map_err(Exit::with_subject(Code::System, file.display()))?;
         print::print_line(format!("Logged in as {}.", terminal_safe_text(&key.name)))?;
     } else {
         check_and_save(login, &servers.addresses(), &key.api_key, &file).await?;
         if let Some(fingerprint) = id_token::fingerprint(&key.user, &key.api_key) {
-            write(
-                &file.with_file_name(id_token::FINGERPRINT_FILE),
-                &fingerprint,
-            )?;
+            let file = file.with_file_name(id_token::FINGERPRINT_FILE);
+            write_private_file(&file, fingerprint.as_bytes())
+                .map_err(Exit::with_subject(Code::System, file.display()))?;
         }
     }
     print::print_line(format!(
@@ -120,14 +119,14 @@ async fn offers_browser(login: &LoginArgs) -> Result<bool, Exit> {
         return Ok(false);
     }
     let servers = LoginServers::find(&login.at, Some(Duration::ZERO))?;
-    let providers = browser::providers(&servers).await;
+    let providers = browser::find_providers(&servers).await;
     // Other addresses seldom have a trusted certificate, and their users expect the prompt.
     if let Err(exit) = &providers
         && servers.addresses().iter().any(|it| Options::is_https(it))
     {
         eprintln!("tenure: only an API key can be used: {exit}");
     }
-    Ok(providers.is_ok_and(|it| !it.is_empty()))
+    Ok(providers.is_ok_and(|found| found.is_some()))
 }
 
 /// Checks an API key at a server, and saves the key and the addresses of the servers.

@@ -338,8 +338,20 @@ fn refresh(file: &Path, authority: Option<AuthorityId>, members: &Members) -> io
 
 /// Writes a file that only its owner can read. The file gets its name when it is complete.
 pub(crate) fn write_private_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
+    write_file_with_permissions(path, bytes, None)
+}
+
+/// Replaces a file at once. Without `permissions`, only this account can read it.
+pub(crate) fn write_file_with_permissions(
+    path: &Path,
+    bytes: &[u8],
+    permissions: Option<fs::Permissions>,
+) -> io::Result<()> {
     let mut file = tempfile::NamedTempFile::new_in(path.parent().unwrap_or(path))?;
     file.write_all(bytes)?;
+    if let Some(permissions) = permissions {
+        file.as_file().set_permissions(permissions)?;
+    }
     file.as_file().sync_all()?;
     Ok(file.into_temp_path().persist(path)?)
 }

@@ -1,18 +1,19 @@
 //! Exchanges an ID token or an authorization code for a signed API key.
 //!
 //! Without an API key, nothing identifies the cluster. So these secrets go only to a certificate that
-//! `TENURE_CA` or the system trusts, or to a loopback address that the user has named.
+//! `TENURE_CA` or the system trusts, or, without `TENURE_CA`, to a loopback address that the user has named.
 
 use crate::args::DEFAULT_PATIENCE;
 use crate::connect::http::{HttpRequest, RETRY_PAUSE, connect_timeout, problem_to_exit};
 use crate::connect::native_client::REFUSED_TIMEOUT;
-use crate::connect::saved_login;
+use crate::connect::{notes, saved_login};
 use crate::output::exit::{Code, Exit};
 use crate::output::response_reader::read_body;
 use crate::output::text::join_with;
 use serde_json::Value;
 use std::io;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::time::Duration;
 use tenure_client::settings::{ClientSettings, Sources};
 use tenure_client::{Options, api_key_in};
@@ -27,14 +28,15 @@ use tenure_server::client::{is_answer_lost, send_to_host};
 pub(crate) mod browser;
 mod callback;
 pub(crate) mod id_token;
+mod job_key_file;
 pub(super) mod renewal;
 
 const LOGIN_PATH: &str = "/v1/login";
 /// How long a server may take to report its health, once it is connected.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(3);
-/// A server may make three requests to the provider, of 5 s each.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+/// A server may make four requests to the provider, of 5 s each, and pause as long.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The servers at which this process may sign in.
 pub(crate) struct LoginServers {
@@ -42,6 +44,8 @@ pub(crate) struct LoginServers {
     patience: Option<Duration>,
     /// Chooses among the users whose rules match.
     user: Option<String>,
+    /// The address that has received a secret without TLS.
+    plain_text_recipient: OnceLock<String>,
 }
 
 /// The value of a variable, unless it is blank.
@@ -79,6 +83,7 @@ impl LoginServers {
                 settings,
                 patience,
                 user: variable("TENURE_LOGIN_USER"),
+                plain_text_recipient: OnceLock::new(),
             }),
             _ => Err(Exit::usage(
                 "the cluster's address is missing: run `tenure login URL`, or set TENURE_URLS",
@@ -124,6 +129,23 @@ impl LoginServers {
                 "the answer has no signed API key: check the address",
             )),
         }
+    }
+
+    /// Warns if the sign-in went without TLS. An error stays one line, and includes the warning.
+    fn warn_of_plain_text(
+        &self,
+        mut outcome: Result<SignedKeyBody, Exit>,
+    ) -> Result<SignedKeyBody, Exit> {
+        if let Some(address) = self.plain_text_recipient.get() {
+            let warning = format!(
+                "went to {address} without TLS, so any program with that port can use it. Name the cluster's CA in TENURE_CA"
+            );
+            match &mut outcome {
+                Ok(_) => notes::warn_once(&format!("this sign-in {warning}")),
+                Err(exit) => exit.message = format!("{}. This sign-in {warning}", exit.message),
+            }
+        }
+        outcome
     }
 
     /// Tries one server after the other, until one decides or the patience ends.
@@ -177,6 +199,9 @@ impl LoginServers {
         let dialer = self.dialer_for(&address)?;
         let address = find_http_port(&dialer, url, address, request.connect_timeout).await?;
         let address = address.to_string();
+        if !dialer.has_tls() && !request.form.is_empty() {
+            self.plain_text_recipient.get_or_init(|| address.clone());
+        }
         let path = &format!("{}{}", Options::url_path(url), request.path);
         let request = HttpRequest { path, ..*request };
         let answer = clock::timeout(ANSWER_TIMEOUT, send_to_host(&dialer, &address, &request));
@@ -193,7 +218,9 @@ impl LoginServers {
     }
 
     fn dialer_for(&self, address: &Address) -> io::Result<Dialer> {
-        if address.is_loopback() && !self.addresses().iter().any(|it| Options::is_https(it)) {
+        let expects_tls = self.settings.has_configured_ca()
+            || self.addresses().iter().any(|url| Options::is_https(url));
+        if address.is_loopback() && !expects_tls {
             return Ok(Dialer::PLAIN);
         }
         self.settings

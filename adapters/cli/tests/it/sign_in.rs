@@ -3,7 +3,7 @@
 use crate::runner::{assert_fails, free_ports, tenure};
 use issuer::{Issuer, RULE};
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::time::Duration;
@@ -257,4 +257,96 @@ fn a_rotation_waits_for_sign_ins_and_for_each_old_key_in_use() {
     assert_fails(&drop, 1, &["the last one expires in "]);
     site.operate("user rm ci");
     assert!(rotate().contains("is finished"));
+}
+
+#[test]
+fn later_commands_of_a_job_outlast_its_token_and_no_other_job_can_use_their_key() {
+    let mut site = Site::new("1h");
+    // Servers accept a token for a minute after its end, and this one only until their restart.
+    site.write("token", &site.issuer.token_with_life("web", 0));
+    succeed(&mut site.job("acquire a --ttl 1h --owner job"));
+    site.server.kill();
+    Issuer::new().configure(&site.path("data"), site.port);
+    site.server = Process::start(&mut site.command("serve --config data.toml"));
+    succeed(&mut site.job("release a --owner job --patience 30s"));
+    let files = Vec::from_iter(
+        fs::read_dir(site.path("tenure/jobs"))
+            .expect("it exists")
+            .flatten(),
+    );
+    let content = fs::read(files[0].path()).expect("it exists");
+    assert!(files.len() == 1 && !String::from_utf8_lossy(&content).contains("tnr_"));
+    let other_user = run(site.job("ls").env("TENURE_LOGIN_USER", "ops"));
+    let other_address = run(&mut site.job(&format!("ls --endpoints localhost:{}", site.port + 1)));
+    site.write("token", &site.issuer.token_with_life("web", 0));
+    for refused in [other_user, other_address, run(&mut site.job("ls"))] {
+        assert_fails(&refused, 77, &["TENURE_ID_TOKEN expired"]);
+    }
+}
+
+#[test]
+fn a_token_goes_to_loopback_with_tls_or_with_a_warning() {
+    let site = Site::new("1h");
+    assert!(succeed(&mut site.job("whoami")).contains("without TLS"));
+    site.save_authority();
+    assert!(!succeed(site.job("whoami").env("TENURE_CA", "ca.crt")).contains("without TLS"));
+    let other = rcgen::generate_simple_self_signed(["other".to_owned()]).expect("it is valid");
+    site.write("other.crt", &other.cert.pem());
+    let output = run(site
+        .job("login --key-file key")
+        .env("TENURE_CA", "other.crt"));
+    assert_fails(&output, 78, &["TENURE_CA"]);
+}
+
+#[test]
+fn a_new_key_keeps_the_mode_of_its_file() {
+    let site = Site::new("1h");
+    site.write("key", "");
+    fs::set_permissions(site.path("key"), fs::Permissions::from_mode(0o640)).expect("it is ours");
+    succeed(&mut site.job("login --key-file key"));
+    assert_eq!(
+        site.path("key").metadata().expect("it exists").mode() & 0o777,
+        0o640
+    );
+}
+
+#[test]
+fn a_sign_out_and_the_removal_of_a_rule_say_what_they_end() {
+    let site = Site::new("1h");
+    site.operate("acquire taken --ttl 1h");
+    for name in ["ann", "bob"] {
+        site.write("token", &site.issuer.token(name));
+        succeed(&mut site.job(&format!("login --key-file {name}")));
+        for lock in [name, "taken"] {
+            let booking = format!("acquire {lock} --ttl 1h --owner {name} --when-free");
+            succeed(&mut site.with_key(&format!("@{name}"), &booking));
+        }
+    }
+    assert!(
+        site.operate("ls --owner ann --zone *")
+            .contains("waits for taken, at position 1")
+    );
+    let said = site.operate("user sign-out ci+ann");
+    for text in [
+        "cancelled the booking of ci+ann for taken",
+        "ci+ann still holds ann",
+    ] {
+        assert!(said.contains(text) && !said.contains("bob"), "{said}");
+    }
+    assert_fails(
+        &run(&mut site.with_key("@ann", "ls")),
+        77,
+        &["an admin has ended"],
+    );
+    let queue = succeed(&mut site.with_key("@bob", "queue -o json"));
+    assert!(
+        queue.contains("ci+bob") && !queue.contains("ci+ann"),
+        "{queue}"
+    );
+    assert!(
+        site.operate("user sign-out ci+Bob")
+            .contains("no lock or waiting claim")
+    );
+    let said = site.operate(&format!("user untrust {}", site.rule_id()));
+    assert!(said.contains("cancelled the booking of ci+bob"), "{said}");
 }

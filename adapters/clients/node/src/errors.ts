@@ -52,6 +52,8 @@ export class Unavailable extends TenureError {
 /** The most holders in a message. */
 const NAMED_HOLDERS = 3;
 const API_KEY_ADVICE = "give the client a key of this cluster, by apiKey, TENURE_API_KEY or `tenure login`";
+const ID_TOKEN_ADVICE =
+    "this library does not exchange TENURE_ID_TOKEN: run `tenure login --key-file FILE`, and set TENURE_API_KEY=@FILE";
 
 function holdersOf(problem: ProblemBody | undefined): string[] {
     return [...new Set(problem?.holders?.map(({ holder }) => holder))];
@@ -70,7 +72,7 @@ export function refusal(problem: ProblemBody): TenureError {
 }
 
 function adviceFor({ code, field }: ProblemBody): string {
-    if (code === "unauthenticated") return `; ${API_KEY_ADVICE}`;
+    if (code === "unauthenticated") return `; ${process.env["TENURE_ID_TOKEN"] ? ID_TOKEN_ADVICE : API_KEY_ADVICE}`;
     if (code !== "unknown-field") return "";
     if (field === "detached" || field === "shorten")
         return "; waiting bookings and shortening need version 0.5 on all servers";

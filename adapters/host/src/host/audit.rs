@@ -144,7 +144,12 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
             rule.issuer, rule.user, rule.id
         ),
         Change::Untrust(id) => format!("trust rule {id} was removed"),
-        Change::Allow(rule) => format!("{} may {}", rule.user, may(&rule.right)),
+        Change::SignOut(record) => {
+            format!("{} of {} was signed out", record.name(), record.issuer())
+        }
+        Change::Allow(rule) | Change::AllowSignIns(rule) => {
+            format!("{} may {}", rule.user, may(&rule.right))
+        }
         Change::Disallow(rule) => format!("{} may no longer {}", rule.user, may(&rule.right)),
         Change::RemoveUser(user) => format!("{user} was removed"),
         Change::Enforce(enforcement) => format!("rights are {}", enforcement.name()),

@@ -11,7 +11,7 @@ use crate::handlers::cluster::{self, ClusterBody};
 use crate::handlers::config::api_keys;
 use crate::handlers::config::change::MarkBody;
 use crate::handlers::config::login::{self, LoginBody, ProvidersBody};
-use crate::handlers::config::trust_rules::{self, NewTrustRuleBody};
+use crate::handlers::config::trust_rules::{self, NewTrustRuleBody, SignOutBody};
 use crate::handlers::config::{
     self, ConfigBody, HistoryBody, ListedZoneBody, MembersBody, ZonesBody,
 };
@@ -375,6 +375,9 @@ operations! {
         in_example: &["id_token"], error_codes: &[codes::MISSING];
     DELETE "/v1/trust-rules/{rule_id}" removeTrustRule, trust_rules::remove => Json(schema_for::<MarkBody>),
         "Remove a trust rule", "Its keys become invalid at once, and their waiting bookings end.",
+        headers: CHANGES, error_codes: &[codes::NOT_FOUND];
+    POST "/v1/users/{user}:sign-out" signOut, trust_rules::sign_out => Json(schema_for::<SignOutBody>),
+        "Sign out a person or job", "Ends all present keys and waiting claims of `USER+NAME`, also under other users with the same issuer and name claim. Its grants stay. It needs level 7.",
         headers: CHANGES, error_codes: &[codes::NOT_FOUND];
     POST "/v1/users/{user}:allow" allowUser, users::add_right => Json(schema_for::<MarkBody>),
         "Give a user a permission",

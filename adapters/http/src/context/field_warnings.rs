@@ -22,6 +22,17 @@ pub(crate) async fn add_warnings(answered: HandlerResult, warnings: Vec<String>)
     }
 }
 
+/// For warnings about the result of a change.
+pub(crate) async fn add_warnings_to_success(
+    answered: HandlerResult,
+    warnings: Vec<String>,
+) -> HandlerResult {
+    match answered {
+        Ok(_) | Err(Problem::Explained(_)) => add_warnings(answered, warnings).await,
+        Err(_) => answered,
+    }
+}
+
 /// A body that comes in parts, or is no JSON object, stays as it is.
 async fn add_to_response_body(response: Response, warnings: Vec<String>) -> Response {
     let (head, body) = response.into_parts();

@@ -252,6 +252,10 @@ pub(crate) enum ChangeBody<'a> {
     Untrust {
         id: String,
     },
+    SignOut {
+        name: &'a str,
+        issuer: &'a str,
+    },
     RemoveUser {
         user: &'a str,
     },
@@ -380,7 +384,13 @@ impl<'a> ChangeBody<'a> {
             Change::RemoveApiKey { ref user, .. } => Self::RemoveApiKey { user },
             Change::Trust(ref rule) => Self::from_trust_rule(rule),
             Change::Untrust(id) => Self::Untrust { id: id.to_string() },
-            Change::Allow(ref rule) => Self::Allow(RuleBody::of(shared, rule)),
+            Change::SignOut(ref record) => Self::SignOut {
+                name: record.name(),
+                issuer: record.issuer(),
+            },
+            Change::Allow(ref rule) | Change::AllowSignIns(ref rule) => {
+                Self::Allow(RuleBody::of(shared, rule))
+            }
             Change::Disallow(ref rule) => Self::Disallow(RuleBody::of(shared, rule)),
             Change::RemoveZone(ref name, _) => Self::RemoveZone { name },
             Change::RemoveUser(ref user) => Self::RemoveUser { user },

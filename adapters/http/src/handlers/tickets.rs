@@ -83,6 +83,8 @@ documents! {
         owner?: Cow<'a, str> = utf8_lossy(&view.owner),
         /// The claim is a booking, which waits without a client.
         detached?: bool = view.is_detached,
+        /// The ID of the trust rule with which such a booking ends.
+        trust_rule?: Option<String> = view.trust_rule.map(|id| id.to_string()),
         /// The labels of its pool. `locks` then has only some of the devices.
         labels?: Option<&'a str> = view.labels.as_deref(),
         /// Its `ttl` or `expires`.

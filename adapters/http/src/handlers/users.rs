@@ -1,7 +1,8 @@
 //! Users, their API keys and their rights.
 
+use crate::context::field_warnings::add_warnings_to_success;
 use crate::context::{Context, reply_to_problem};
-use crate::handlers::config::api_keys::{KEY_MS, generate_api_key, require_level_6};
+use crate::handlers::config::api_keys::{KEY_MS, generate_api_key, require_level};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::handlers::config::trust_rules::TrustRuleBody;
 use crate::request::params::{ChangeParams, requests};
@@ -115,6 +116,8 @@ documents! {
         max_locks?: Option<NonZeroU32> = right.quota.locks,
         /// The most changes that a user starts per second, at each server.
         rate?: Option<NonZeroU32> = right.quota.rate,
+        /// A user whose people and jobs lack this permission, because its quota was set below level 7. Repeat it to include them.
+        excludes_sign_ins_of?: Option<String> = None,
     }
 
     /// A rule, with its user and the right.
@@ -185,7 +188,12 @@ fn user_bodies<'a>(shared: &'a SharedConfig, facts: &KeyFacts) -> Vec<UserBody<'
     }
     for rule in shared.rights().rules() {
         let user = users.entry(&*rule.user).or_insert(UserBody::of(&rule.user));
-        user.rights.push(RightBody::of(shared, &rule.right));
+        let mut right = RightBody::of(shared, &rule.right);
+        right.excludes_sign_ins_of = shared
+            .rights()
+            .sign_in_user_excluded_from(rule)
+            .map(str::to_owned);
+        user.rights.push(right);
     }
     for rule in shared.rights().trust_rules() {
         let user = users.entry(&*rule.user).or_insert(UserBody::of(&rule.user));
@@ -200,7 +208,7 @@ pub(crate) async fn list(context: Context, fields: Box<UsersParams>) -> HandlerR
     let state = context.state();
     let is_for_import = fields.for_import.unwrap_or_default();
     if is_for_import {
-        require_level_6(&context, &shared).await?;
+        require_level(&context, &shared, Level::VERSION_0_5).await?;
     }
     let mut is_usage_complete = shared.rights().keys().is_empty();
     if !is_usage_complete && !is_stale && !is_for_import {
@@ -291,16 +299,40 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Handl
 
 /// Gives a user a right. Limits that the request does not name stay as they are.
 pub(crate) async fn add_right(context: Context, fields: Box<RightParams>) -> HandlerResult {
-    let user = context.path_name()?;
     let limits = [fields.max_locks, fields.rate];
-    let allow = |shared: &SharedConfig, right: Right| {
-        let right = inherit_user_quotas(shared, &user, right, limits);
-        Change::Allow(Rule {
-            user: user.clone(),
-            right,
-        })
+    let config = context.config();
+    let plan = |shared: &SharedConfig| {
+        let rule = parse_rule(&context, shared, &fields)?;
+        let right = inherit_user_quotas(shared, &rule.user, rule.right, limits);
+        Ok::<_, Problem>(Rule { right, ..rule })
     };
-    change_right(context, fields, allow).await
+    // This server's copy may lack a new zone.
+    let may_need_level_7 = plan(config.shared()).map_or(true, |rule| rule.needs_sign_in_quota());
+    let has_level_7 = may_need_level_7 && {
+        let (shared, ..) = context.read_config(false).await?;
+        let checked = require_level(&context, &shared, Level::VERSION_0_6).await;
+        checked.is_ok()
+    };
+    let mut warnings = Vec::new();
+    let allow = |shared: &SharedConfig| {
+        let rule = plan(shared)?;
+        let wider = shared.rights().rules_exceeding_quota_of(&rule);
+        warnings = Vec::from_iter(wider.map(|other| {
+            format!(
+                "the quota has no effect while {} allows more",
+                describe_rule(shared, other)
+            )
+        }));
+        if has_level_7 && rule.needs_sign_in_quota() {
+            return Ok(Change::AllowSignIns(rule));
+        }
+        warnings.extend(shared.rights().sign_in_user_excluded_from(&rule).map(|user| {
+            format!("below level 7, a quota keeps those who sign in as {user} from this permission: also give it to '{user}+*'")
+        }));
+        Ok(Change::Allow(rule))
+    };
+    let changed = context.change_and_respond(fields.by.clone(), allow).await;
+    add_warnings_to_success(changed, warnings).await
 }
 
 /// A right that a user gets, with the limits that it has already and that the request does not
@@ -323,29 +355,51 @@ fn inherit_user_quotas(
 }
 
 pub(crate) async fn remove_right(context: Context, fields: Box<RightParams>) -> HandlerResult {
-    let user = context.path_name()?;
-    let disallow = |_: &SharedConfig, right: Right| {
-        Change::Disallow(Rule {
-            user: user.clone(),
-            right,
-        })
+    let mut warnings = Vec::new();
+    let disallow = |shared: &SharedConfig| {
+        let rule = parse_rule(&context, shared, &fields)?;
+        let wider = shared.rights().rules_including(&rule);
+        warnings = Vec::from_iter(
+            wider.map(|other| format!("{} still allows this", describe_rule(shared, other))),
+        );
+        Ok(Change::Disallow(rule))
     };
-    change_right(context, fields, disallow).await
+    let changed = context
+        .change_and_respond(fields.by.clone(), disallow)
+        .await;
+    add_warnings_to_success(changed, warnings).await
 }
 
-async fn change_right(
-    context: Context,
-    fields: Box<RightParams>,
-    change: impl Fn(&SharedConfig, Right) -> Change,
-) -> HandlerResult {
-    let right = fields.right;
-    let right = right.ok_or_else(|| Problem::missing_field("right", RIGHTS))?;
-    let (zone, limits) = (fields.zone, [fields.max_locks, fields.rate]);
-    let change = |shared: &SharedConfig| {
-        let right = parse_right(shared, &right, zone.as_deref(), limits)?;
-        Ok(change(shared, right))
-    };
-    context.change_and_respond(fields.by, change).await
+fn parse_rule(
+    context: &Context,
+    shared: &SharedConfig,
+    fields: &RightParams,
+) -> Result<Rule, Problem> {
+    let user = context.path_name()?;
+    let text = fields
+        .right
+        .as_ref()
+        .ok_or_else(|| Problem::missing_field("right", RIGHTS))?;
+    let right = parse_right(
+        shared,
+        text,
+        fields.zone.as_deref(),
+        [fields.max_locks, fields.rate],
+    )?;
+    Ok(Rule { user, right })
+}
+
+pub(crate) fn describe_rule(shared: &SharedConfig, rule: &Rule) -> String {
+    let RightBody {
+        verb, locks, zone, ..
+    } = RightBody::of(shared, &rule.right);
+    match rule.right.verb.is_cluster_wide() {
+        true => format!("the permission '{verb}' of {}", rule.user),
+        false => format!(
+            "the permission '{verb} {locks}' of {} in the zone {zone}",
+            rule.user
+        ),
+    }
 }
 
 fn require_known_user(shared: &SharedConfig, user: &str) -> Result<(), Problem> {

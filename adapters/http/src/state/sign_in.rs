@@ -7,7 +7,7 @@ use provider::Provider;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use tenure_core::base::time::HostTime;
-use tenure_core::config::TrustRule;
+use tenure_core::config::Rights;
 use tenure_rt::{lock, sync};
 
 pub(crate) mod code_limit;
@@ -34,12 +34,12 @@ impl SignInError {
     }
 }
 
-/// The node's last answer about the trust rules.
+/// The node's last answer about the trust rules and sign-outs.
 #[derive(Default)]
 pub(crate) struct RulesReading {
     pub(crate) asked_at: HostTime,
     /// `None` after a failure.
-    pub(crate) rules: Option<Arc<[TrustRule]>>,
+    pub(crate) rights: Option<Arc<Rights>>,
 }
 
 /// What all sign-ins at this server share. It does not grow with their number.

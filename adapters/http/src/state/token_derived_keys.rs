@@ -98,10 +98,10 @@ impl Keyring {
     }
 
     /// The key for `name`, who signs in by `rule`.
-    pub(crate) fn issue_signed_key(&self, rule: &TrustRule, name: &str) -> String {
+    pub(crate) fn issue_signed_key(&self, rights: &Rights, rule: &TrustRule, name: &str) -> String {
         let tls_mark = self.cluster.as_ref().map(|_| TLS_KEY_MARK);
         self.key_signer
-            .issue(rule, name, time_of_day(), tls_mark, &self.authority)
+            .issue(rights, rule, name, time_of_day(), tls_mark, &self.authority)
     }
 
     /// How long a key that this server has signed may still need the old token key.

@@ -249,12 +249,13 @@ async fn world_for_example(operation: &ApiOperation) -> (World, BTreeMap<&'stati
                 world.request(Method::PUT, address, &[], "").await;
             }
         }
-        "signIn" | "removeTrustRule" => {
+        "signIn" | "signOut" | "removeTrustRule" => {
             values.insert(
                 "rule_id",
                 super::sign_in::trust(&world, "ci", "name_claim=sub").await,
             );
             values.insert("id_token", super::sign_in::valid_token());
+            values.insert("user", "ci+ann".to_owned());
         }
         "addUser" => drop(values.insert("user", "ann".to_owned())),
         "approveMember" => drop(values.insert("member", "2".to_owned())),
@@ -275,7 +276,11 @@ async fn world_for_example(operation: &ApiOperation) -> (World, BTreeMap<&'stati
 #[test]
 fn every_example_does_what_it_says() {
     test(async {
-        for operation in OPERATIONS {
+        // An attachment names its own socket. `attachments.rs` has one.
+        for operation in OPERATIONS
+            .iter()
+            .filter(|operation| operation.id != "attachLock")
+        {
             let (world, values) = world_for_example(operation).await;
             let headers = operation.accepted_headers();
             let headers = headers.filter(|name| operation.is_in_example(name));
@@ -370,7 +375,10 @@ fn a_misspelled_verb_is_answered_with_those_that_there_are() {
                 ":role, :replace, :approve, :drain and :undrain",
             ),
             ("/v1/sessions/1:x", ":keepalive and :kill"),
-            ("/v1/users/cert:ci:x", ":key, :allow and :disallow"),
+            (
+                "/v1/users/cert:ci:x",
+                ":key, :sign-out, :allow and :disallow",
+            ),
             ("/v1/queues/q/items/7:x", "the only action here is :retry"),
             ("/v1/locks/a:x?capacity=2", "unknown action `:x`"),
         ] {

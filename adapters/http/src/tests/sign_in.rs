@@ -78,6 +78,7 @@ pub(super) fn signed_key(world: &World, user: &str, at: TimeOfDay) -> String {
         .iter()
         .find(|it| it.user == user);
     let key = Secrets::new([7; 32]).key_signer().issue(
+        config.shared().rights(),
         rule.expect("the user has one"),
         "ann",
         at,
@@ -208,7 +209,10 @@ fn all_invalid_tokens_get_one_refusal() {
         trust(&world, "ci", "name_claim=sub").await;
         let none = json!({});
         let encode = |part: Value| URL_SAFE_NO_PAD.encode(part.to_string());
+        // Only the sign-in that has fetched the keys knows that one is missing.
+        let unknown = sign(&none, |header| header.kid = Some("two".into()));
         let mut tokens = vec![
+            unknown,
             "junk".to_owned(),
             format!(
                 "{}.{}.",
@@ -219,7 +223,6 @@ fn all_invalid_tokens_get_one_refusal() {
                 it.alg = Algorithm::HS256;
                 it.kid = Some("shared".into());
             }),
-            sign(&none, |it| it.kid = Some("two".into())),
             sign(&none, |it| it.typ = Some("at+jwt".into())),
         ];
         let valid = valid_token();
@@ -325,6 +328,7 @@ fn a_signed_admin_changes_no_user_key_or_permission() {
             "POST users/eve:allow?right=admin",
             "POST users/ops:disallow?right=admin",
             "DELETE users/ops",
+            "POST users/bob:sign-out",
             "PATCH config?rights=off",
             "POST members:invite",
             &format!("PUT api-keys/{stored}"),
@@ -345,5 +349,141 @@ fn a_signed_admin_changes_no_user_key_or_permission() {
                 .await;
             assert_eq!(got.status, 403, "{call}: {}", got.text);
         }
+    });
+}
+
+fn warnings_of(answer: &TestResponse) -> String {
+    assert_eq!(answer.status, 200, "{}", answer.text);
+    answer.json()["warnings"].to_string()
+}
+
+#[test]
+fn a_quota_applies_to_each_signed_in_name_and_never_to_the_users_of_a_service() {
+    test(async {
+        let world = World::real().await;
+        let service = add(&world, "qa", "read a").await;
+        world
+            .post_ok("/v1/users/qa:allow?right=lock+*&max_locks=1")
+            .await;
+        let take = async |lock: &str, headers: &[&str]| {
+            let path = format!("/v1/locks/{lock}?ttl=1h");
+            world.request(Method::POST, &path, headers, "").await.status
+        };
+        let delegated = [&*service, "On-Behalf-Of: eve"];
+        assert_eq!(take("a", &delegated).await, 403);
+        let rule = trust(&world, "qa", "name_claim=sub").await;
+        for name in ["ann", "bob"] {
+            let answer = login(&world, json!({"id_token": token(&json!({"sub": name}))}))
+                .await
+                .json();
+            let key = format!(
+                "Authorization: Bearer {}",
+                answer["keys"][0]["api_key"].as_str().expect("it has one")
+            );
+            assert_eq!(take(name, &[&key]).await, 200);
+            assert_eq!(take("second", &[&key]).await, 429);
+        }
+        world
+            .request(Method::DELETE, &format!("/v1/trust-rules/{rule}"), &[], "")
+            .await;
+        assert_eq!(take("a", &delegated).await, 403);
+    });
+}
+
+#[test]
+fn narrowing_warns_of_what_stays_wider() {
+    test(async {
+        let world = World::real().await;
+        let rule =
+            format!("/v1/users/ci/trust-rules?issuer={ISSUER}&audience=locks&name_claim=sub");
+        for (request, warning) in [
+            (
+                format!("{rule}&claims=groups=ci&redirect_uris=https://locks.example/ui"),
+                "null",
+            ),
+            (
+                format!("{rule}&claims=groups=ci&ttl=1h"),
+                "all people with groups=ci",
+            ),
+            (
+                format!("{rule}&claims=%5B%22groups=ci%22,%22ref=main%22%5D"),
+                "all jobs with groups=ci",
+            ),
+            (format!("{rule}&claims=groups=qa"), "null"),
+            (
+                "/v1/users/ci:allow?right=lock+a/*&max_locks=5".into(),
+                "null",
+            ),
+            (
+                "/v1/users/ci%2B*:allow?right=lock+a/*&max_locks=2".into(),
+                "null",
+            ),
+            (
+                "/v1/users/ci:allow?right=lock+a/1&max_locks=4".into(),
+                "'lock a/*' of ci in",
+            ),
+            (
+                "/v1/users/ci:allow?right=lock+a/1&max_locks=5".into(),
+                "null",
+            ),
+            ("/v1/users/ci:allow?right=lock+b/*".into(), "null"),
+            ("/v1/users/ci:disallow?right=lock+b/*".into(), "null"),
+            (
+                "/v1/users/ci:disallow?right=lock+a/*".into(),
+                "'lock a/*' of ci+*",
+            ),
+        ] {
+            let warnings = warnings_of(&world.post(&request).await);
+            assert!(warnings.contains(warning), "{request}: {warnings}");
+        }
+    });
+}
+
+#[test]
+fn a_new_rule_for_a_shared_issuer_must_name_the_customer() {
+    test(async {
+        let world = World::real().await;
+        for (user, issuer, common, own) in [
+            (
+                "a",
+                "agent.buildkite.com",
+                "pipeline_slug",
+                "organization_id",
+            ),
+            (
+                "b",
+                "app.terraform.io/",
+                "terraform_workspace_name",
+                "terraform_organization_id",
+            ),
+        ] {
+            let rule = format!(
+                "/v1/users/{user}/trust-rules?issuer=https://{issuer}&audience=locks&name_claim=sub"
+            );
+            let refused = world.post(&format!("{rule}&claims={common}=1")).await;
+            refused.assert_problem(400, "bad-value", Some("claims"));
+            world.post_ok(&format!("{rule}&claims={own}=1")).await;
+        }
+    });
+}
+
+#[test]
+fn a_sign_out_takes_each_form_of_a_name() {
+    test(async {
+        let world = World::real().await;
+        let sign_out = async |name: &str| world.post(&format!("/v1/users/{name}:sign-out")).await;
+        assert_eq!(sign_out("ann").await.status, 404);
+        for user in ["qa", "ops"] {
+            trust(&world, user, "name_claim=sub").await;
+        }
+        for name in ["qa%2Ba%252Bb", "qa%2Ba%2Bb", "a%2Bb", "%20a%252Bb%0A"] {
+            assert_eq!(
+                sign_out(name).await.json()["names"],
+                json!(["ops+a%2Bb", "qa+a%2Bb"]),
+                "{name}"
+            );
+        }
+        trust(&world, "pods", "name_claim=namespace").await;
+        assert!(sign_out("ann").await.str("detail").contains("USER+NAME"));
     });
 }

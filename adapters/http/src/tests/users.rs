@@ -299,7 +299,7 @@ fn allowed(operation: &str) -> [bool; 4] {
             [true; 4]
         }
         "showLock" | "listLocks" | "verifyLock" | "listTickets" | "showTicket" | "listEvents"
-        | "listSessions" => [true; 4],
+        | "listSessions" | "attachLock" => [true; 4],
         "acquireLock" | "acquireLocks" | "renewLock" | "transferLock" | "writeOnLock"
         | "passGate" | "resizeLock" | "cancelTicket" | "openSession" | "keepSessionAlive" => {
             [false, true, false, true]
@@ -341,7 +341,7 @@ fn allowed(operation: &str) -> [bool; 4] {
         "addMember" | "replaceMember" | "approveMember" | "inviteMember" | "inviteGroup"
         | "syncGroup" => [false; 4],
         "listProviders" | "signIn" => [true; 4],
-        "addTrustRule" | "removeTrustRule" => [false, false, false, true],
+        "addTrustRule" | "removeTrustRule" | "signOut" => [false, false, false, true],
         "rotateTokenKey" => [false; 4],
         other => panic!("add the right that {other} needs here"),
     }

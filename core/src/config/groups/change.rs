@@ -143,6 +143,10 @@ impl GroupChange {
                 step: CopyStep::ReviseApiKey { .. } | CopyStep::Trust(_) | CopyStep::Untrust(_),
                 ..
             } => return Level::VERSION_0_5,
+            Self::Copy {
+                step: CopyStep::AllowSignIns(_) | CopyStep::SignOut(_),
+                ..
+            } => return Level::VERSION_0_6,
             Self::Copy { step, .. } => step.needs_upgrade(),
             Self::PlanMove(plan) => plan.needs_upgrade(),
             Self::Move(_, step) => step.needs_upgrade(),

@@ -16,7 +16,7 @@ use crate::base::time::ClusterTime;
 use crate::config::shared::check_zone_name;
 use crate::config::{
     Access, ApiKeyRecord, ChangeConflict, Enforcement, KeyHash, Rights, Rule, SharedConfig,
-    TrustRule, TrustRuleId, Zone, check_user_name,
+    SignOut, TrustRule, TrustRuleId, Zone, check_user_name,
 };
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -93,6 +93,10 @@ pub enum CopyStep {
     Trust(Box<TrustRule>),
     /// Remove a trust rule.
     Untrust(TrustRuleId),
+    /// Add a rule whose quota applies to each signed-in name, or change its limits.
+    AllowSignIns(Rule),
+    /// End the signed keys of one person or job.
+    SignOut(Box<SignOut>),
 }
 
 /// By how much an API key may outlast that of home. The times are read at different moments.
@@ -110,6 +114,8 @@ impl CopyStep {
             | Self::ReviseApiKey { .. }
             | Self::Trust(_)
             | Self::Untrust(_)
+            | Self::AllowSignIns(_)
+            | Self::SignOut(_)
             | Self::Enforce(_) => true,
             Self::RemoveGroup(_)
             | Self::Group(..)
@@ -130,7 +136,8 @@ impl CopyStep {
 
     pub(super) fn check(&self) -> Result<(), &'static str> {
         match self {
-            Self::Disallow(rule) | Self::Allow(rule) => rule.check(),
+            Self::Disallow(rule) | Self::Allow(rule) | Self::AllowSignIns(rule) => rule.check(),
+            Self::SignOut(record) => record.check(),
             Self::Group(_, group) if group.servers.is_empty() => group.check(),
             Self::Group(..) => Err("the servers of a group are copied one by one"),
             Self::Move(known) if known.for_other_groups() == *known => known.plan.check(),
@@ -185,12 +192,24 @@ fn next_removal(own: &Rights, home: &Rights) -> Option<CopyStep> {
     if let Some(id) = home.missing_trust_rule_of(own) {
         return Some(CopyStep::Untrust(id));
     }
+    if let Some(record) = home.sign_outs_missing_in(own).next() {
+        return Some(CopyStep::SignOut(Box::new(record.clone())));
+    }
     let key = first_key_missing_in(home, own);
     key.map(|key| CopyStep::RemoveApiKey(key.hash)).or_else(|| {
         let mut rules = after_common_start(own.rules(), home.rules(), Rule::eq);
-        let rule = rules.find(|rule| home.find_equivalent_rule(rule).is_none())?;
-        Some(CopyStep::Disallow(rule.clone()))
+        let rule = rules.find(|rule| home.find_equivalent_rule(rule).is_none());
+        Some(CopyStep::Disallow(
+            rule.or_else(|| first_sign_in_quota_missing_in(home, own))?
+                .clone(),
+        ))
     })
+}
+
+/// The oldest rule whose quota applies to signed-in names in `rights`, but not in `other`.
+fn first_sign_in_quota_missing_in<'a>(other: &Rights, rights: &'a Rights) -> Option<&'a Rule> {
+    let mut rules = after_common_start(rights.sign_in_quotas(), other.sign_in_quotas(), Rule::eq);
+    rights.find_equivalent_rule(rules.find(|rule| !other.has_sign_in_quota(rule))?)
 }
 
 fn to_key_ttl_ms(left: Duration) -> u64 {
@@ -216,8 +235,12 @@ fn next_shortening(
 
 fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<CopyStep> {
     let mut rules = after_common_start(home.rules(), own.rules(), Rule::eq);
-    if let Some(rule) = rules.find(|rule| own.find_equivalent_rule(rule) != Some(rule)) {
-        return Some(CopyStep::Allow(rule.clone()));
+    let changed = rules.find(|rule| own.find_equivalent_rule(rule) != Some(rule));
+    if let Some(rule) = changed.or_else(|| first_sign_in_quota_missing_in(own, home)) {
+        return Some(match home.has_sign_in_quota(rule) {
+            true => CopyStep::AllowSignIns(rule.clone()),
+            false => CopyStep::Allow(rule.clone()),
+        });
     }
     if let Some(key) = first_key_missing_in(own, home) {
         return Some(CopyStep::ApiKey {
@@ -358,6 +381,8 @@ impl SharedConfig {
                 self.drop_settings_of_removed_zones();
             }
             CopyStep::Allow(rule) => self.add_access_rule(rule)?,
+            CopyStep::AllowSignIns(rule) => self.add_rule_for_sign_ins(rule)?,
+            CopyStep::SignOut(record) => self.rights.add_sign_out(record),
             CopyStep::ApiKey { user, hash, ttl_ms } => {
                 self.rights.add_api_key(user, *hash, expiry(ttl_ms), false);
             }

@@ -2,10 +2,11 @@
 
 use super::*;
 use crate::base::ids::{NodeId, Slot};
+use crate::base::time::TimeOfDay;
 use crate::config::{
     Access, Change, ChangeConflict, Enforcement, KeyHash, Quota, Refused, Right, Rule,
 };
-use crate::config::{TrustRule, TrustRuleId};
+use crate::config::{Rights, TrustRule, TrustRuleId};
 use alloc::format;
 use alloc::vec;
 use core::num::NonZeroU32;
@@ -284,7 +285,7 @@ fn an_api_key_keeps_its_remaining_time_whatever_the_agreed_times_are() {
     );
 }
 
-const KINDS: u8 = 12;
+const KINDS: u8 = 14;
 
 fn users_or_zones_change(kind: u8, number: u8) -> Change {
     let (user, name) = (
@@ -338,6 +339,16 @@ fn users_or_zones_change(kind: u8, number: u8) -> Change {
             .into(),
         ),
         11 => Change::Untrust(TrustRuleId([number % 3; 4])),
+        12 => Change::AllowSignIns(Rule {
+            user,
+            right: Right::ADMIN,
+        }),
+        13 => {
+            let mut rights = Rights::default();
+            rights.set_trust_rules(alloc::vec![TrustRule::sample("qa", 1)]);
+            let now = TimeOfDay::from_millis(10_000 * u64::from(number));
+            Change::SignOut(rights.plan_sign_out(&user, now).unwrap().into())
+        }
         _ => Change::Enforce([Enforcement::On, Enforcement::Off][usize::from(number % 2)]),
     }
 }
@@ -363,6 +374,11 @@ proptest! {
             (keys, rules, trusted, it.rights.enforcement(), it.zones.clone(), it.restricted.clone(), it.rates.clone())
         };
         prop_assert_eq!(content(&perth), content(&home));
+        prop_assert_eq!(home.rights.sign_outs_missing_in(&perth.rights).next(), None);
+        for rule in home.rights.rules() {
+            prop_assert_eq!(perth.rights.has_sign_in_quota(rule), home.rights.has_sign_in_quota(rule));
+        }
+        prop_assert_eq!(SharedConfig::parse(&perth.encode()), Ok(perth.clone()));
         prop_assert_eq!(perth.directory.copied, home.version().change);
     }
 }

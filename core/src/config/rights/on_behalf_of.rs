@@ -83,7 +83,7 @@ impl Rule {
         self.user.strip_suffix(AND_ITS_USERS)
     }
 
-    /// Whether the rule gives its right to this user.
+    /// Whether the rule gives its right to this user, apart from `sign_in_quotas.rs`.
     pub fn applies_to(&self, user: &str) -> bool {
         match user.split_once('+') {
             Some((service, _)) => {

@@ -117,6 +117,9 @@ pub enum Unauthenticated {
     /// The rule of the signed key does not exist.
     #[error("this sign-in has ended, because its trust rule was removed: sign in again")]
     TrustRuleRemoved,
+    /// An admin has ended the signed keys of this name.
+    #[error("an admin has ended this sign-in")]
+    SignedOut,
 }
 
 /// A duration for people, in the largest unit that fits.

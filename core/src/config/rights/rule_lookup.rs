@@ -37,7 +37,7 @@ impl Rights {
         found
             .into_iter()
             .map(|(_, rule)| rule)
-            .filter(move |rule| rule.applies_to(user))
+            .filter(move |rule| self.is_rule_for(rule, user))
     }
 
     /// The rules for a user's name and its prefixes, with their positions.

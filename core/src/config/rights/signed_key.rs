@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! key   = "tnr_"  mark  hex(proof  name)  "_"  authority
-//! proof = rule  expiry  hash(name)  hash(mark  authority)  HMAC of those
+//! proof = rule  expiry  hash(name)  hash(mark  authority)  HMAC of those, and of an earlier sign-out
 //! ```
 //!
 //! That is the form of any API key, so clients need no change. A transport only takes the key apart. The node
@@ -11,7 +11,7 @@
 //! The expiry is a time of day, because agreed time differs between groups. A wrong clock affects who may ask
 //! for a lock, but never how long one is held.
 
-use super::{KeyHash, Principal, Rights, TrustRule, TrustRuleId, Unauthenticated, User};
+use super::{KeyHash, Principal, Rights, SignOut, TrustRule, TrustRuleId, Unauthenticated, User};
 use crate::base::hex::{from_hex, to_hex};
 use crate::base::time::TimeOfDay;
 use crate::config::codec::serialize;
@@ -28,13 +28,15 @@ use sha2::{Digest, Sha256};
 /// The digits by which a key tells clients whether to insist on TLS.
 const MARK_DIGITS: usize = 8;
 
+pub(super) type NameHash = [u8; 12];
+
 /// What a client with a signed key claims. It is not checked, and no larger than any other [`Principal`].
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd, Serialize, Deserialize)]
 pub struct SignedProof {
     rule: TrustRuleId,
     /// Seconds since 1970, in big-endian order.
     expiry: [u8; 4],
-    name_hash: [u8; 12],
+    name_hash: NameHash,
     /// Shows damage to those parts of the key that only clients use.
     frame_hash: [u8; 3],
     signature: [u8; 16],
@@ -44,6 +46,10 @@ fn first_bytes<const N: usize>(digest: &[u8]) -> [u8; N] {
     *digest
         .first_chunk()
         .expect("SHA-256 is longer than each part of a proof")
+}
+
+pub(super) fn hash_name(name: &str) -> NameHash {
+    first_bytes(&Sha256::digest(name))
 }
 
 fn frame_hash(mark: &str, authority: &str) -> [u8; 3] {
@@ -73,7 +79,7 @@ impl SignedProof {
 
     /// Whether the key is that of the person or job with this name.
     pub(crate) fn is_for(&self, name: &str) -> bool {
-        Sha256::digest(name).starts_with(&self.name_hash)
+        hash_name(name) == self.name_hash
     }
 
     /// The proof in hex digits, for another server.
@@ -86,12 +92,17 @@ impl SignedProof {
         postcard::from_bytes(&from_hex(digits)?).ok()
     }
 
-    fn mac(&self, key: &Hmac<Sha256>) -> Hmac<Sha256> {
-        key.clone()
+    fn mac(&self, key: &Hmac<Sha256>, sign_out: Option<&SignOut>) -> Hmac<Sha256> {
+        let mut mac = key
+            .clone()
             .chain_update(self.rule.0)
             .chain_update(self.expiry)
             .chain_update(self.name_hash)
-            .chain_update(self.frame_hash)
+            .chain_update(self.frame_hash);
+        if let Some(record) = sign_out {
+            mac.update(&record.until.as_millis().to_be_bytes());
+        }
+        mac
     }
 }
 
@@ -189,6 +200,7 @@ impl KeySigner {
     /// The key for `name`, who signs in by `rule`. `tls_mark` and `authority` are those of any new API key.
     pub fn issue(
         &self,
+        rights: &Rights,
         rule: &TrustRule,
         name: &str,
         now: TimeOfDay,
@@ -200,17 +212,23 @@ impl KeySigner {
         let mut proof = SignedProof {
             rule: rule.id,
             expiry: u32::try_from(seconds).unwrap_or_default().to_be_bytes(),
-            name_hash: first_bytes(&Sha256::digest(name)),
+            name_hash: hash_name(name),
             frame_hash: frame_hash(mark, authority),
             signature: [0; 16],
         };
         let key = self.keys.first().expect("a cluster has a token key");
-        proof.signature = first_bytes(&proof.mac(key).finalize().into_bytes());
+        let sign_out = rights.sign_out_covering(rule, &proof.name_hash, proof.expires());
+        proof.signature = first_bytes(&proof.mac(key, sign_out).finalize().into_bytes());
         format!(
             "tnr_{mark}{}{}_{authority}",
             proof.to_hex(),
             to_hex(name.as_bytes())
         )
+    }
+
+    fn has_signed(&self, proof: &SignedProof, sign_out: Option<&SignOut>) -> bool {
+        let mut macs = self.keys.iter().map(|key| proof.mac(key, sign_out));
+        macs.any(|mac| mac.verify_truncated_left(&proof.signature).is_ok())
     }
 
     /// The user of the rule by which a client has signed in.
@@ -220,17 +238,16 @@ impl KeySigner {
         rights: &'a Rights,
         now: TimeOfDay,
     ) -> Result<User<'a>, Unauthenticated> {
-        if !self.keys.iter().any(|key| {
-            proof
-                .mac(key)
-                .verify_truncated_left(&proof.signature)
-                .is_ok()
-        }) {
-            return Err(Unauthenticated::UnknownKey);
+        let rule = rights.find_trust_rule(proof.rule);
+        let sign_out =
+            rule.and_then(|rule| rights.sign_out_covering(rule, &proof.name_hash, proof.expires()));
+        if !self.has_signed(proof, sign_out) {
+            return Err(match self.has_signed(proof, None) {
+                true => Unauthenticated::SignedOut,
+                false => Unauthenticated::UnknownKey,
+            });
         }
-        let rule = rights
-            .find_trust_rule(proof.rule)
-            .ok_or(Unauthenticated::TrustRuleRemoved)?;
+        let rule = rule.ok_or(Unauthenticated::TrustRuleRemoved)?;
         match proof.expires() > now {
             true => Ok(User::Named(&rule.user)),
             false => Err(Unauthenticated::SignInExpired {

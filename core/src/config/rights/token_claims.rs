@@ -28,7 +28,7 @@ fn require_claim(token: &impl TokenClaims, claim: &str, wanted: &str) -> Result<
 }
 
 /// Escapes what a user's name cannot have. Different texts stay different.
-fn escape_name(text: &str) -> String {
+pub(super) fn escape_name(text: &str) -> String {
     let escape = |byte: u8| match byte.is_ascii_graphic() && !b"+*%".contains(&byte) {
         true => String::from(char::from(byte)),
         false => format!("%{byte:02X}"),
@@ -37,6 +37,19 @@ fn escape_name(text: &str) -> String {
 }
 
 impl TrustRule {
+    /// The claims about the person or job that [`Self::name_for`] reads.
+    pub fn needed_claims(&self) -> impl Iterator<Item = &str> {
+        let matched = self.claims.iter().map(|condition| condition.claim.as_str());
+        matched
+            .chain([self.name_claim.as_str()])
+            .chain(self.uses_email().then_some("email_verified"))
+    }
+
+    fn uses_email(&self) -> bool {
+        plain_claim_name(&self.name_claim) == "email"
+            || self.matched_claims().any(|claim| claim == "email")
+    }
+
     /// The name under which a token signs in. The error is for an admin, since it shows the rule.
     pub fn name_for(&self, token: &impl TokenClaims) -> Result<String, String> {
         require_claim(token, "iss", &self.issuer)?;
@@ -50,7 +63,7 @@ impl TrustRule {
             require_claim(token, &condition.claim, &condition.value)?;
         }
         let claim = &self.name_claim;
-        if plain_claim_name(claim) == "email" || self.matched_claims().any(|it| it == "email") {
+        if self.uses_email() {
             require_claim(token, "email_verified", "true")?;
         }
         let name = token.string(claim).filter(|it| !it.is_empty());

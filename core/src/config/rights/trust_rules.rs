@@ -15,50 +15,6 @@ use core::fmt;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
-/// An issuer that signs for strangers.
-struct PublicIssuer {
-    url: &'static str,
-    /// The claims whose values no other customer can get. Not among them are `actor`, whom any repository
-    /// can lead to start a job, and `job_workflow_ref`, a workflow that others may call.
-    customer_claims: &'static [&'static str],
-    refusal: &'static str,
-}
-
-const PUBLIC_ISSUERS: [PublicIssuer; 3] = [
-    PublicIssuer {
-        url: "https://token.actions.githubusercontent.com",
-        customer_claims: &[
-            "repository_owner_id",
-            "repository_owner",
-            "repository_id",
-            "repository",
-            "enterprise_id",
-            "enterprise",
-            "workflow_ref",
-            "sub",
-        ],
-        refusal: "this rule would admit the jobs of any GitHub user: also match repository_owner_id or repository_id",
-    },
-    PublicIssuer {
-        url: "https://gitlab.com",
-        customer_claims: &[
-            "namespace_id",
-            "namespace_path",
-            "project_id",
-            "project_path",
-            "groups_direct",
-            "email",
-            "sub",
-        ],
-        refusal: "this rule would admit any GitLab user: also match namespace_id or project_id",
-    },
-    PublicIssuer {
-        url: "https://accounts.google.com",
-        customer_claims: &["hd", "email", "sub"],
-        refusal: "this rule would admit any Google account: also match hd or email",
-    },
-];
-
 /// Claims in which any account of any issuer can have the wanted value.
 const COMMON_CLAIMS: &[&str] = &[
     "iss",
@@ -190,10 +146,15 @@ impl TrustRule {
 
     /// Whether it takes the codes that were sent to this address.
     pub fn allows_redirect(&self, uri: &str) -> bool {
+        self.redirects_matching(uri).next().is_some()
+    }
+
+    /// Its own forms of an address. On loopback they may differ in the port, which some providers compare.
+    pub fn redirects_matching(&self, uri: &str) -> impl Iterator<Item = &String> {
         let local = loopback_host_and_path(uri);
-        self.redirect_uris
-            .iter()
-            .any(|it| it == uri || local.is_some() && loopback_host_and_path(it) == local)
+        self.redirect_uris.iter().filter(move |own| {
+            *own == uri || local.is_some() && loopback_host_and_path(own) == local
+        })
     }
 
     /// Whether both admit the same tokens under the same names.
@@ -268,21 +229,12 @@ impl TrustRule {
             is_personal(plain_claim_name(&self.name_claim)),
             "different people or jobs may share this claim: take the name from a unique one, such as email, repository or sub",
         )?;
-        let issuer = self.issuer.trim_end_matches('/');
-        match PUBLIC_ISSUERS
-            .iter()
-            .find(|it| it.url.eq_ignore_ascii_case(issuer))
-        {
-            Some(public) => require(
-                self.matched_claims()
-                    .any(|it| public.customer_claims.contains(&it)),
-                public.refusal,
-            ),
-            None => require(
+        self.check_shared_issuer().unwrap_or_else(|| {
+            require(
                 self.matched_claims().any(is_personal),
                 "this rule would admit every account of the issuer: also match a claim such as groups, namespace_id or sub",
-            ),
-        }
+            )
+        })
     }
 
     fn longest_life_ms(&self) -> u64 {

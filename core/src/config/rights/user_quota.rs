@@ -26,7 +26,7 @@ impl UserQuota {
     };
 
     /// The limits of a user with two rights: the higher ones.
-    fn most_permissive(self, other: Self) -> Self {
+    pub(super) fn most_permissive(self, other: Self) -> Self {
         let most = |one: Option<NonZeroU32>, other: Option<_>| Some(one?.max(other?));
         Self {
             locks: most(self.locks, other.locks),

@@ -110,6 +110,15 @@ impl Machine {
         let reach = user.and_then(|user| self.permitted_locks(user.zone, &user.name, Verb::Lock));
         reach.is_none_or(|reach| !self.has_unpermitted_lock(ticket, &reach))
             && !self.is_booking_forbidden(ticket)
+            && !self.is_signed_out(ticket)
+    }
+
+    /// Whether the running pass ends all claims of this person or job.
+    fn is_signed_out(&self, ticket: &Ticket) -> bool {
+        let user = self
+            .user_of_claim(ticket)
+            .filter(|user| user.name.contains(&b'+'));
+        user.is_some_and(|user| self.removed_users.contains(&*user.name))
     }
 
     /// Whether a claim is about to end, because its user has lost the right for it.
@@ -130,7 +139,7 @@ impl Machine {
             let Some(user) = self.user_of_claim(ticket) else {
                 return false;
             };
-            if self.is_booking_forbidden(ticket) {
+            if self.is_booking_forbidden(ticket) || self.is_signed_out(ticket) {
                 return true;
             }
             if ticket.is_detached() && ticket.pool_class().is_some() {

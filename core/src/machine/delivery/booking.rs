@@ -74,6 +74,13 @@ impl Ticket {
         self.options()?.booking
     }
 
+    pub(in crate::machine) fn trust_rule(&self) -> Option<TrustRuleId> {
+        match self.booking_state()? {
+            BookingState::Waiting(rule) => rule,
+            BookingState::Forbidden => None,
+        }
+    }
+
     pub(in crate::machine) fn is_detached(&self) -> bool {
         self.booking_state().is_some()
     }
@@ -125,15 +132,26 @@ impl Machine {
         }
     }
 
-    /// Notes the users that a change from `old` has removed, for the pass over the waiting claims, and
-    /// returns whether there are any. A rule such as `qa-*` may still cover them.
+    /// Notes the users that a change from `old` has removed and the names that it has signed out, for the pass over
+    /// the waiting claims. Returns whether there are any. A rule such as `qa-*` may still cover them.
     pub(in crate::machine) fn record_removed_users(&mut self, old: &Rights) -> bool {
         if self.level < Level::VERSION_0_5 {
             return false;
         }
-        let removed = self.shared.rights().users_removed_since(old, self.stamp);
+        let rights = self.shared.rights();
+        let mut removed = Vec::from_iter(
+            rights
+                .users_removed_since(old, self.stamp)
+                .into_iter()
+                .map(String::from),
+        );
+        removed.extend(
+            rights
+                .sign_outs_missing_in(old)
+                .flat_map(|record| rights.names_signed_out_by(record)),
+        );
         self.removed_users
-            .extend(removed.iter().map(|it| Box::from(it.as_bytes())));
+            .extend(removed.iter().map(|user| Box::from(user.as_bytes())));
         !removed.is_empty()
     }
 

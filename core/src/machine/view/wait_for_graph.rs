@@ -8,7 +8,7 @@ use crate::base::collections::record_table::Ref;
 use crate::base::ids::{SessionId, TicketId, ZoneId};
 use crate::base::limits::{BLOCKERS_SHOWN_MAX, BLOCKERS_SOUGHT_MAX};
 use crate::base::time::ClusterTime;
-use crate::config::Access;
+use crate::config::{Access, TrustRuleId};
 use crate::machine::Machine;
 use crate::machine::lock::grant::{ClaimedLock, millis_rounded_down};
 use crate::machine::store::records::{Lock, QueueEntry, Ticket};
@@ -41,6 +41,8 @@ pub struct BlockedView {
     pub owner: Bytes,
     /// Whether it is a booking, which waits without a client.
     pub is_detached: bool,
+    /// The rule by which the user of a booking has signed in.
+    pub trust_rule: Option<TrustRuleId>,
     /// The labels of its pool, as a selector.
     pub labels: Option<String>,
     /// How long its grant would last without a renewal.
@@ -116,6 +118,7 @@ impl Machine {
             tainted_locks: self.tainted_candidates(ticket),
             owner: Bytes::copy_from_slice(ticket.owner_name()),
             is_detached: ticket.is_detached(),
+            trust_rule: ticket.trust_rule(),
             labels: ticket.pool_class().map(|it| it.pool.to_string()),
             lifetime_ms: ticket.lifetime_ms(),
             wait_remaining_ms: millis_rounded_down(wait_end.since(now)),

@@ -82,9 +82,14 @@ impl<'a> MachineChoices<'a> {
     /// cause one, with no answer between them.
     pub(super) fn next_locks_of(&self, of: TicketId, emitted: &[Event]) -> Option<&'a LockSet> {
         let offer = Event::Offered { ticket: of };
-        let offers = |events: &[Event]| events.iter().filter(|it| **it == offer).count();
+        let offers_so_far = emitted.iter().filter(|event| **event == offer).count();
         self.locks_of(of)
-            .filter(|_| offers(self.all) <= offers(emitted) + 1)
+            .filter(|_| self.count_offers(of) <= offers_so_far + 1)
+    }
+
+    pub(super) fn count_offers(&self, to: TicketId) -> usize {
+        let offer = Event::Offered { ticket: to };
+        self.all.iter().filter(|event| **event == offer).count()
     }
 
     /// Whether a wait ended with this grant.

@@ -66,8 +66,9 @@ impl Zone {
                 }
                 answer
             } else if let Some(parts) = self.grantable_locks(&ticket, shown) {
-                // If its locks are not shown, it chooses last, when the most are free.
-                if follows && ticket.any.is_some() && shown.is_none_or(|had| *had != parts) {
+                // The locks of a replaced offer are not shown. It chooses last, when the most are free.
+                let must_wait = shown.map_or(seen.count_offers(id) > 1, |had| *had != parts);
+                if follows && ticket.any.is_some() && must_wait {
                     continue;
                 }
                 if self.access == Access::Frozen {

@@ -41,6 +41,8 @@ pub(super) struct Permission {
     pub(super) locks: usize,
     pub(super) names_zone: bool,
     pub(super) max_locks: Option<u32>,
+    /// Whether it was set in the way of level 7.
+    pub(super) covers_sign_ins: bool,
 }
 
 impl Permission {
@@ -51,6 +53,7 @@ impl Permission {
             locks: 0,
             names_zone: false,
             max_locks: None,
+            covers_sign_ins: false,
         }
     }
 
@@ -65,16 +68,21 @@ impl Permission {
     pub(super) const fn without_quota(self) -> Self {
         Self {
             max_locks: None,
+            covers_sign_ins: false,
             ..self
         }
     }
 
     /// A service can invent names, so they get a quota only from a rule that says so.
-    fn allows(self, user: &str, device: usize) -> bool {
+    fn allows(self, user: &str, device: usize, settings: &Settings) -> bool {
+        let has_signed_in = account_of(user) == SIGN_IN_USER && settings.trust_rule.is_some();
         self.verb == Verb::Lock
             && RULE_USERS[self.user].1.contains(&user)
             && PATTERNS[self.locks].1.contains(&device)
-            && (!user.contains('+') || self.max_locks.is_none() || self.is_for_users_of_service())
+            && (!user.contains('+')
+                || self.max_locks.is_none()
+                || self.is_for_users_of_service()
+                || self.covers_sign_ins && has_signed_in)
     }
 }
 
@@ -112,7 +120,7 @@ impl Settings {
             || self
                 .permissions
                 .iter()
-                .any(|rule| rule.allows(user, device))
+                .any(|rule| rule.allows(user, device, self))
     }
 
     pub(super) fn permits_all(&self, user: &str) -> bool {
@@ -124,7 +132,7 @@ impl Settings {
         let mut rules = Vec::from_iter(
             self.permissions
                 .iter()
-                .filter(|rule| rule.allows(user, device)),
+                .filter(|rule| rule.allows(user, device, self)),
         );
         if user.contains('+') && rules.iter().any(|rule| rule.is_for_users_of_service()) {
             rules.retain(|rule| rule.is_for_users_of_service());

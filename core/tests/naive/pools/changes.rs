@@ -5,6 +5,7 @@ use super::oracle::Lab;
 use core::num::NonZeroU32;
 use tenure_core::base::ids::{Fence, NodeId, ZoneId};
 use tenure_core::base::limits::LEASE_MS_MAX;
+use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::{
     Access, Change, ClaimCondition, ElectionTimeout, Enforcement, GroupChange, KeyHash, Member,
     Policy, Quota, Retention, Right, Role, Rule, SharedConfig, TrustRule, TrustRuleId, UserQuota,
@@ -29,6 +30,7 @@ pub(super) enum Edit {
     RemoveUser(&'static str),
     Trust,
     Untrust,
+    SignOut,
     Access(Access),
     ZoneQuota(Option<u64>),
     /// One that must not affect any claim, except that the claims of a drained server lose their clients.
@@ -69,12 +71,15 @@ pub(super) const fn name_of(change: &Change) -> Option<&'static str> {
         Change::RemoveApiKey { .. } => "remove-api-key",
         Change::Trust(_) => "trust",
         Change::Untrust(_) => "untrust",
+        Change::AllowSignIns(_) => "allow-sign-ins",
+        Change::SignOut(_) => "sign-out",
         Change::Epoch(_) => return None, // a stop-sign is no command
     })
 }
 
 pub(super) const CHANGE_NAMES: &str = "member zone policy add role remove replace invite uninvite join approve drain access rate \
-    enforce api-key allow disallow remove-user retention group remove-zone election-timeout tunnel set-api-key remove-api-key trust untrust";
+    enforce api-key allow disallow remove-user retention group remove-zone election-timeout tunnel set-api-key remove-api-key trust untrust \
+    allow-sign-ins sign-out";
 
 fn rule_of(permission: Permission) -> Rule {
     let quota = UserQuota {
@@ -118,6 +123,9 @@ impl Edit {
         };
         let name = "default".to_owned();
         Some(match self {
+            Self::Allow(permission) if permission.covers_sign_ins => {
+                Change::AllowSignIns(rule_of(permission))
+            }
             Self::Allow(permission) => Change::Allow(rule_of(permission)),
             Self::Disallow(nth) => {
                 Change::Disallow(rule_of(*lab.settings.permissions.iter().cycle().nth(nth)?))
@@ -148,6 +156,12 @@ impl Edit {
                 Change::Trust(Box::new(trust_rule(id)))
             }
             Self::Untrust => Change::Untrust(lab.settings.trust_rule?),
+            Self::SignOut => {
+                let record = config
+                    .rights()
+                    .plan_sign_out("kim", TimeOfDay::from_millis(serial.into()));
+                Change::SignOut(Box::new(record.ok()?))
+            }
             Self::Access(access) => Change::Access { name, access },
             Self::ZoneQuota(locks) => Change::Zone {
                 name,
@@ -177,7 +191,12 @@ impl Edit {
                 .iter_mut()
                 .find(|old| old.without_quota() == new.without_quota())
             {
-                Some(old) => *old = new,
+                Some(old) => {
+                    *old = Permission {
+                        covers_sign_ins: old.covers_sign_ins || new.covers_sign_ins,
+                        ..new
+                    }
+                }
                 None => settings.permissions.push(new),
             },
             Self::Disallow(nth) => {
@@ -194,9 +213,14 @@ impl Edit {
             | Self::RemoveKey(_)
             | Self::Trust
             | Self::Untrust
+            | Self::SignOut
             | Self::Other { .. } => {}
         }
         for claim in &mut lab.claims {
+            let is_signed_out =
+                matches!(self, Self::SignOut) && account_of(claim.user) == SIGN_IN_USER;
+            claim.must_end |= is_signed_out;
+            claim.may_end |= is_signed_out;
             let is_locked_out =
                 before.authenticates(claim.user) && !settings.authenticates(claim.user);
             claim.must_end |=

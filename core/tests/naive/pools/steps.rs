@@ -87,14 +87,18 @@ fn permissions() -> impl Strategy<Value = Permission> {
         0..PATTERNS.len(),
         any::<bool>(),
         prop::option::weighted(0.4, 1..5_u32),
+        any::<bool>(),
     )
-        .prop_map(|(user, verb, locks, names_zone, max_locks)| Permission {
-            user,
-            verb,
-            locks,
-            names_zone,
-            max_locks: max_locks.filter(|_| verb == Verb::Lock),
-        })
+        .prop_map(
+            |(user, verb, locks, names_zone, max_locks, is_new)| Permission {
+                user,
+                verb,
+                locks,
+                names_zone,
+                max_locks: max_locks.filter(|_| verb == Verb::Lock),
+                covers_sign_ins: is_new && max_locks.is_some(),
+            },
+        )
 }
 
 /// Restrictions are lifted more often than set, or little else would happen.
@@ -116,6 +120,7 @@ fn edits() -> impl Strategy<Value = Edit> {
         2 => select([&KEY_USERS[..], &[SIGN_IN_USER]].concat()).prop_map(Edit::RemoveUser),
         2 => Just(Edit::Trust),
         1 => Just(Edit::Untrust),
+        2 => Just(Edit::SignOut),
     ];
     prop_oneof![
         8 => permissions().prop_map(Edit::Allow).boxed(),

@@ -387,6 +387,16 @@ fn zone_closed(alert: Alert) {
     alert.assert_reported(&groups, 0..1);
 }
 
+/// Below level 7, a permission with a quota reaches no one who signs in.
+fn faulty_trust_rule(alert: Alert) {
+    let groups = Groups::home_only(&["--max-level", "6"]);
+    groups.operate(HOME, "user allow ci lock+* --max-locks 1");
+    let rule = "--issuer https://login.example --audience locks --claim groups=ci --name sub";
+    let warnings = groups.operate(HOME, &format!("user trust ci {rule}")).1;
+    assert!(warnings.contains("quota"), "{warnings}");
+    alert.assert_reported(&groups, 0..1);
+}
+
 /// The bound of level 5 is reached sooner.
 fn config_full(alert: Alert) {
     let groups = Groups::home_only(&["--max-level", "5"]);
@@ -545,6 +555,7 @@ problems! {
     "TenureDrained": drained,
     "TenureElections": elections,
     "TenureFault": fault,
+    "TenureFaultyTrustRule": faulty_trust_rule,
     "TenureFewConnections": few_connections,
     "TenureFewInodes": few_inodes,
     "TenureGivesNoLocks": gives_no_locks,

@@ -107,6 +107,14 @@ pub(crate) enum UserCommand {
         #[command(flatten)]
         service: ServiceArgs,
     },
+    /// End the keys and waiting claims of one person or job, and list the locks that it still holds.
+    SignOut {
+        /// Name as views show it, such as testers+ann@example.com.
+        #[arg(value_name = "USER+NAME")]
+        name: String,
+        #[command(flatten)]
+        service: ServiceArgs,
+    },
     /// Remove a user with all API keys, trust rules and permissions, and list the locks that the user still holds.
     Rm {
         /// Name of the user.
@@ -196,7 +204,8 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
         UserCommand::ExtendKey { id, ttl, service } => single_key::extend(id, *ttl, service).await,
         UserCommand::RmKey { id, service } => single_key::remove(id, service).await,
         UserCommand::Trust(args) => trust::add(args).await,
-        UserCommand::Untrust { id, service } => trust::remove(*id, service).await,
+        UserCommand::Untrust { id, service } => removal::remove_trust_rule(*id, service).await,
+        UserCommand::SignOut { name, service } => removal::sign_out(name, service).await,
         UserCommand::Rm { name, service } => removal::remove_user(name, service).await,
         UserCommand::Allow {
             given,

@@ -2,14 +2,15 @@
 
 use crate::args::{AcquireArgs, ServiceArgs, Ttl};
 use crate::commands::claim::acquire::build_acquire_request;
-use crate::connect::http::{self, percent_encode};
+use crate::connect::all_zones::ALL_ZONES;
+use crate::connect::http::percent_encode;
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
+use crate::connect::waiting_claims::{WaitingClaim, visible_zones, visit_waiting_claims};
 use crate::output::client_errors::not_acquired_error;
+use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::grant::print_grant;
-use crate::output::lock_fields::format_json_lock_name;
 use crate::output::print::{OutputFormat, print_line};
-use crate::output::response_reader::{array_or_empty, safe_json_text};
 use crate::output::text::{format_ordinal, join_with};
 use serde_json::json;
 use tenure_client::{Booking, Error, codes};
@@ -63,29 +64,32 @@ pub(super) async fn book_when_free(args: &AcquireArgs) -> Result<(), Exit> {
 /// Reminds an owner of its waiting bookings, which would otherwise begin unseen. Only HTTP lists them, so this says
 /// nothing if its port is out of reach, or if the servers predate version 0.6.
 pub(crate) async fn mention_waiting_bookings(service: &ServiceArgs, owner: &str) {
-    let fetch = async {
-        let path = http::zone_path(
-            service,
-            &format!("tickets?booked_by={}", percent_encode(owner)),
-        )
-        .await;
-        http::get(service, &path).await
-    };
-    let Some(Ok(page)) = clock::timeout(NOTICE_DELAY, Box::pin(fetch)).await else {
-        return;
-    };
-    for booking in array_or_empty(&page["tickets"]) {
-        let target = match booking["labels"].is_string() {
-            true => format!("the pool {}", safe_json_text(&booking["labels"])),
-            false => format_json_lock_name(booking["locks"][0].as_str().unwrap_or_default()),
+    let query = format!("&booked_by={}", percent_encode(owner));
+    let mention_all = async {
+        let is_for_all = service.zone() == ALL_ZONES;
+        let zones = match is_for_all {
+            true => visible_zones(service).await?,
+            false => vec![service.settled_zone().await],
         };
-        eprintln!(
-            "tenure: a booking of {} waits for {target}, at position {}. To cancel it: tenure cancel {}",
-            safe_json_text(&booking["owner"]),
-            booking["position"],
-            safe_json_text(&booking["ticket"])
-        );
-    }
+        for zone in zones {
+            let mention = |booking| mention_booking(&booking, Some(&*zone).filter(|_| is_for_all));
+            visit_waiting_claims(service, &zone, &query, mention).await?;
+        }
+        Ok::<_, Exit>(())
+    };
+    clock::timeout(NOTICE_DELAY, Box::pin(mention_all)).await;
+}
+
+fn mention_booking(booking: &WaitingClaim, zone: Option<&str>) {
+    let option = zone.map(|name| format!(" --zone {}", terminal_safe_text(name)));
+    eprintln!(
+        "tenure: a booking of {} waits for {}, at position {}. To cancel it: tenure cancel {}{}",
+        terminal_safe_text(&booking.owner),
+        booking.describe_target(),
+        booking.position,
+        terminal_safe_text(&booking.ticket),
+        option.unwrap_or_default()
+    );
 }
 
 /// Unlike the ticket, this also ends a booking that has begun meanwhile.

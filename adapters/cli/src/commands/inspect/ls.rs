@@ -19,10 +19,18 @@ use tenure_core::query::selector_including_reserved;
 use tenure_server::bodies::LockBody;
 
 pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
-    let mut rows_max = ls.limit.unwrap_or(usize::MAX);
-    if ls.view.service.zone() == ALL_ZONES {
-        return list_locks_of_all_zones(ls, rows_max).await;
+    let rows_max = ls.limit.unwrap_or(usize::MAX);
+    match ls.view.service.zone() == ALL_ZONES {
+        true => list_locks_of_all_zones(ls, rows_max).await?,
+        false => list_locks_of_zone(ls, rows_max).await?,
     }
+    if let Some(owner) = &ls.held_by.filter().owner {
+        mention_waiting_bookings(&ls.view.service, owner).await;
+    }
+    Ok(())
+}
+
+async fn list_locks_of_zone(ls: &LsArgs, mut rows_max: usize) -> Result<(), Exit> {
     let client = connect_client(&ls.view.service)?;
     let mut table = TablePrinter::new(COLUMNS);
     let mut listing = Listing {
@@ -72,9 +80,6 @@ pub(crate) async fn list_locks(ls: &LsArgs) -> Result<(), Exit> {
             Some(last) if page.more => listing.go_on_behind(last.key.clone(), last.waiting),
             Some(_) | None => break,
         }
-    }
-    if let Some(owner) = &held_by.owner {
-        mention_waiting_bookings(&ls.view.service, owner).await;
     }
     Ok(())
 }

@@ -15,8 +15,8 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use tenure_server::bodies::{ProviderBody, ProvidersBody, SignedKeyBody};
 
-/// Trust rules ignore the port of this address.
-const REDIRECT_URI: &str = "http://127.0.0.1/callback";
+/// The hosts of the redirect address. RFC 8252 prefers the first, but the portal of Entra ID takes only the second.
+const REDIRECT_HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];
 const SYSTEM_OPENER: &str = if cfg!(target_os = "macos") {
     "open"
 } else {
@@ -28,29 +28,44 @@ pub(crate) fn chosen_browser() -> Option<String> {
     variable("BROWSER")
 }
 
-/// The providers whose rules allow `tenure login`.
-pub(crate) async fn providers(servers: &LoginServers) -> Result<Vec<ProviderBody>, Exit> {
-    let path = format!("{LOGIN_PATH}?redirect_uri={}", percent_encode(REDIRECT_URI));
-    Ok(read_body::<ProvidersBody>(&servers.send(&HttpRequest::get(&path)).await?)?.providers)
+/// The providers whose rules allow `tenure login`, with the host of their redirect address.
+pub(crate) struct Providers {
+    host: &'static str,
+    list: Vec<ProviderBody>,
+}
+
+pub(crate) async fn find_providers(servers: &LoginServers) -> Result<Option<Providers>, Exit> {
+    for host in REDIRECT_HOSTS {
+        let uri = percent_encode(&format!("http://{host}/callback"));
+        let answer = servers
+            .send(&HttpRequest::get(&format!(
+                "{LOGIN_PATH}?redirect_uri={uri}"
+            )))
+            .await?;
+        let list = read_body::<ProvidersBody>(&answer)?.providers;
+        if !list.is_empty() {
+            return Ok(Some(Providers { host, list }));
+        }
+    }
+    Ok(None)
 }
 
 pub(crate) async fn sign_in(
     servers: &LoginServers,
     opens_browser: bool,
 ) -> Result<SignedKeyBody, Exit> {
-    let providers = providers(servers).await?;
-    if providers.is_empty() {
-        return Err(Exit::usage(format!(
-            "no trust rule allows this sign-in: log in with an API key, set TENURE_ID_TOKEN, or ask an admin for a rule with --redirect {REDIRECT_URI}"
-        )));
-    }
-    let provider = choose(providers, |it| {
+    let providers = find_providers(servers).await?.ok_or_else(|| {
+        Exit::usage(
+            "no trust rule allows this sign-in: log in with an API key, set TENURE_ID_TOKEN, or ask an admin for a rule with --redirect http://127.0.0.1:8250/callback",
+        )
+    })?;
+    let provider = choose(providers.list, |it| {
         format!("at {} ({})", it.issuer, it.client_id)
     })?;
     let verifier = random_text()?;
     let nonce = random_text()?;
     let state = random_text()?;
-    let callback = Callback::listen().await?;
+    let callback = Callback::listen(providers.host, &provider.redirect_uris).await?;
     let redirect_uri = callback.uri()?;
     let common = [
         ("client_id", &*provider.client_id),
@@ -81,11 +96,11 @@ pub(crate) async fn sign_in(
         ("code_verifier", &verifier),
         ("issuer", &provider.issuer),
     ];
-    let keys = servers.exchange(&[common, proof].concat()).await?;
-    match io::stdin().is_terminal() {
-        true => choose(keys, |it| format!("as {}", it.name)),
+    let keys = servers.exchange(&[common, proof].concat()).await;
+    servers.warn_of_plain_text(keys.and_then(|keys| match io::stdin().is_terminal() {
+        true => choose(keys, |key| format!("as {}", key.name)),
         false => only_key(keys),
-    }
+    }))
 }
 
 /// 256 random bits, as RFC 7636 recommends in section 4.1.

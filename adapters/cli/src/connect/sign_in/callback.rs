@@ -2,6 +2,7 @@
 
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
+use crate::output::server_log::print_warning;
 use bytes::BytesMut;
 use percent_encoding::percent_decode_str;
 use std::io;
@@ -15,7 +16,10 @@ const SIGN_IN_TIMEOUT: Duration = Duration::from_mins(10);
 /// A browser also sends the cookies of all other programs on loopback.
 const HEAD_BYTES_MAX: usize = 256 << 10;
 
-pub(super) struct Callback(Listener);
+pub(super) struct Callback {
+    listener: Listener,
+    host: &'static str,
+}
 
 /// A request for the redirect address.
 struct Redirect {
@@ -24,14 +28,34 @@ struct Redirect {
 }
 
 impl Callback {
-    pub(super) async fn listen() -> io::Result<Self> {
-        Listener::bind((Ipv4Addr::LOCALHOST, 0).into())
-            .await
-            .map(Self)
+    /// Listens at the port of a `registered` address. Without one, or if all are taken, any port must do.
+    pub(super) async fn listen(host: &'static str, registered: &[String]) -> io::Result<Self> {
+        let bind = |port| Listener::bind((Ipv4Addr::LOCALHOST, port).into());
+        let port_of = |uri: &String| {
+            uri.rsplit_once(':')?
+                .1
+                .strip_suffix("/callback")?
+                .parse()
+                .ok()
+        };
+        for port in registered.iter().filter_map(port_of) {
+            match bind(port).await {
+                Ok(listener) => return Ok(Self { listener, host }),
+                Err(error) => print_warning(&format!(
+                    "the port {port} cannot be used: {error}. If the provider refuses the redirect address, end the program that has this port"
+                )),
+            }
+        }
+        let listener = bind(0).await?;
+        Ok(Self { listener, host })
     }
 
     pub(super) fn uri(&self) -> io::Result<String> {
-        Ok(format!("http://{}/callback", self.0.local_addr()?))
+        Ok(format!(
+            "http://{}:{}/callback",
+            self.host,
+            self.listener.local_addr()?.port()
+        ))
     }
 
     /// Waits for the answer to the request with this `state`, and closes the port.
@@ -65,7 +89,7 @@ impl Callback {
                     eprintln!("tenure: an answer with a wrong state was ignored: use the address above");
                     respond(redirect.stream, "400 Bad Request", "This answer belongs to another sign-in. Use the address in your terminal.").await;
                 }
-                (incoming, _) = self.0.accept() => drop(spawn(read_request(incoming, sender.clone()))),
+                (incoming, _) = self.listener.accept() => drop(spawn(read_request(incoming, sender.clone()))),
             }
         }
     }

@@ -1,10 +1,14 @@
 //! The sign-in of a job, with the ID token in `TENURE_ID_TOKEN`.
 
+use super::job_key_file::{JobKey, JobKeyFile};
 use super::renewal::Renewal;
 use super::{LoginServers, only_key, variable};
 use crate::args::piped_secrets;
 use crate::connect::{notes, saved_login};
+use crate::output::duration::format_duration;
 use crate::output::exit::{Code, Exit};
+use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
+use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use std::path::Path;
 use std::time::Duration;
@@ -12,7 +16,6 @@ use std::{fs, io};
 use tenure_client::settings::{ClientSettings, Sources};
 use tenure_core::base::hex::to_hex;
 use tenure_core::base::value_parsers::{decode_text, trim_pasted_value};
-use tenure_core::config::SignedKey;
 use tenure_rt::{block_on, clock};
 use tenure_server::bodies::SignedKeyBody;
 
@@ -48,8 +51,67 @@ fn read_text(file: &Path) -> io::Result<String> {
     Ok(trim_pasted_value(text).to_owned())
 }
 
+/// How long ago a token has expired by this machine's clock, if it has.
+fn time_since_expiry(token: &str) -> Option<Duration> {
+    #[derive(Deserialize)]
+    struct Times {
+        exp: u64,
+    }
+    let claims = BASE64_URL_SAFE_NO_PAD
+        .decode(token.split('.').nth(1)?.trim_end_matches('='))
+        .ok()?;
+    let times: Times = serde_json::from_slice(&claims).ok()?;
+    clock::since_1970().checked_sub(Duration::from_secs(times.exp))
+}
+
 pub(crate) async fn exchange(servers: &LoginServers) -> Result<SignedKeyBody, Exit> {
-    only_key(servers.exchange(&[("id_token", &read()?)]).await?)
+    let token = read()?;
+    let keys = servers.exchange(&[("id_token", &token)]).await;
+    let keys = keys.map_err(|mut exit| {
+        if let Some(ago) = time_since_expiry(&token).filter(|_| exit.code == Code::NotPermitted) {
+            exit.message = format!(
+                "cannot sign in: the token in {VARIABLE} expired {} ago. Run a first command earlier in the job, such as `tenure whoami`",
+                format_duration(clock::millis(ago))
+            );
+        }
+        exit
+    });
+    servers.warn_of_plain_text(keys.and_then(only_key))
+}
+
+/// A new key if the token still gets one, so that changes of the rules count. Otherwise that of an earlier command.
+fn obtain_key(servers: &mut LoginServers) -> Result<Renewal, Exit> {
+    let token = read()?;
+    let file = JobKeyFile::new(&token, servers);
+    let earlier = match file.read() {
+        Some(key) if time_since_expiry(&token).is_some() => return Ok(renewal_of(&key)),
+        earlier => earlier,
+    };
+    if earlier.is_some() {
+        servers.patience = Some(Duration::ZERO);
+    }
+    match block_on(exchange(servers))? {
+        Ok(SignedKeyBody {
+            user,
+            api_key,
+            remaining_ms,
+            ..
+        }) => {
+            let renewal = Renewal::new(&user, &api_key, remaining_ms);
+            file.write(&JobKey { user, api_key });
+            Ok(renewal)
+        }
+        Err(exit) => {
+            let earlier = earlier.filter(|_| exit.code != Code::Usage);
+            Ok(renewal_of(
+                &earlier.or_else(|| saved_key(servers)).ok_or(exit)?,
+            ))
+        }
+    }
+}
+
+fn renewal_of(key: &JobKey) -> Renewal {
+    Renewal::new(&key.user, &key.api_key, clock::millis(key.time_left()))
 }
 
 /// Signs in for one command, and returns the settings of `sources` with the new key.
@@ -58,11 +120,8 @@ pub(in crate::connect) fn sign_in(
     explicit: &[String],
     patience: Option<Duration>,
 ) -> Result<ClientSettings, Exit> {
-    let servers = LoginServers::find(explicit, patience)?;
-    let renewal = match block_on(exchange(&servers))? {
-        Ok(key) => Renewal::new(&key.user, &key.api_key, key.remaining_ms),
-        Err(exit) => saved_key(&servers).ok_or(exit)?,
-    };
+    let mut servers = LoginServers::find(explicit, patience)?;
+    let renewal = obtain_key(&mut servers)?;
     let sources = sources.api_key(renewal.api_key());
     notes::set_renewal(renewal);
     let settings = sources.read().map_err(Exit::config)?;
@@ -84,12 +143,12 @@ pub(crate) fn fingerprint(user: &str, api_key: &str) -> Option<String> {
 
 /// The key that `tenure login` has saved for this very token, which may have expired since. Any other
 /// login may be that of an earlier job on this machine.
-fn saved_key(servers: &LoginServers) -> Option<Renewal> {
+fn saved_key(servers: &LoginServers) -> Option<JobKey> {
     let api_key = servers.settings.api_key()?;
     let saved = fs::read_to_string(saved_login::path()?.with_file_name(FINGERPRINT_FILE)).ok()?;
     let user = servers.user.as_deref().unwrap_or(saved.split_once(' ')?.1);
-    let left = SignedKey::parse(api_key)?
-        .expires()
-        .since(clock::time_of_day());
-    (fingerprint(user, api_key)? == saved).then(|| Renewal::new(user, api_key, clock::millis(left)))
+    (fingerprint(user, api_key)? == saved).then(|| JobKey {
+        user: user.to_owned(),
+        api_key: api_key.to_owned(),
+    })
 }

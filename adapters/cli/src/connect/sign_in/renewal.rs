@@ -9,7 +9,7 @@ use crate::output::duration::format_duration;
 use crate::output::exit::Exit;
 use crate::output::server_log::print_warning;
 use serde::{Deserialize, Serialize};
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 use tenure_core::config::SignedKey;
 use tenure_rt::{block_on, clock};
@@ -58,6 +58,7 @@ impl Renewal {
             settings: notes::settings().unwrap_or_default(),
             patience: Some(Duration::ZERO),
             user: Some(self.user.clone()),
+            plain_text_recipient: OnceLock::new(),
         };
         let key = block_on(id_token::exchange(&servers))??;
         match has_same_name(&key.api_key, &self.api_key) {

@@ -36,8 +36,12 @@ impl Issuer {
     }
 
     pub(super) fn token(&self, name: &str) -> String {
+        self.token_with_life(name, 600)
+    }
+
+    pub(super) fn token_with_life(&self, name: &str, seconds: u64) -> String {
         let now = tenure_rt::clock::since_1970().as_secs();
-        let claims = json!({"iss": URL, "aud": "locks", "sub": name, "team": "42", "iat": now, "exp": now + 600});
+        let claims = json!({"iss": URL, "aud": "locks", "sub": name, "team": "42", "iat": now, "exp": now + seconds});
         let parts = [json!({"alg": "ES256", "kid": "1"}), claims];
         let signed = parts.map(|it| BASE64.encode(it.to_string())).join(".");
         // DER has a tag and a length before the sequence and before its two numbers. A token has 32 bytes of each.

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -198,6 +199,8 @@ func (c *call) read(ctx context.Context, s *server, res *response, sent time.Dur
 		refusal := &Refusal{Code: body.Code, Detail: body.Detail, Status: res.status, Body: res.body, field: body.Field}
 		switch { // the server's advice is for the command line
 		case !isUnauthenticated(refusal):
+		case c.t.apiKey() == "" && os.Getenv("TENURE_ID_TOKEN") != "":
+			refusal.Detail = "not authenticated: this library does not exchange TENURE_ID_TOKEN; run `tenure login --key-file FILE`, and set TENURE_API_KEY=@FILE"
 		case c.t.apiKey() == "":
 			refusal.Detail = "not authenticated: set Config.APIKey or TENURE_API_KEY"
 		case !s.mayGetKey():

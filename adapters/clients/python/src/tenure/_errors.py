@@ -1,8 +1,15 @@
 """The exceptions of the client."""
 
+import os
+
 from ._schema import ProblemBody
 
 _HOLDERS_SHOWN = 3
+_API_KEY_ADVICE = "set `api_key` or TENURE_API_KEY, or run `tenure login`"
+_ID_TOKEN_ADVICE = (
+    "this library does not exchange TENURE_ID_TOKEN: "
+    "run `tenure login --key-file FILE`, and set TENURE_API_KEY=@FILE"
+)
 
 
 class TenureError(Exception):
@@ -67,7 +74,8 @@ def refusal(problem: ProblemBody) -> TenureError:
     if code == "owned":
         return Owned(code, detail)
     if code == "unauthenticated":
-        detail = f"{detail}; set `api_key` or TENURE_API_KEY, or run `tenure login`"
+        has_token = bool(os.environ.get("TENURE_ID_TOKEN"))
+        detail = f"{detail}; {_ID_TOKEN_ADVICE if has_token else _API_KEY_ADVICE}"
     field = problem.get("field")
     if code == "unknown-field" and field in ("owner", "adopt"):
         detail = f"{detail}; owners and exclusive adoption need version 0.3 on all servers"

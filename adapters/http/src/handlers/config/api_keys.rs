@@ -8,7 +8,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::hex::{from_hex, to_hex};
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::{ApiKeyRecord, Change, KeyHash, SharedConfig};
-use tenure_core::groups::check_groups_have_level_6;
+use tenure_core::groups::check_groups_have_level;
 use tenure_core::wire::codes;
 use tenure_rt::tls::TLS_KEY_MARK;
 
@@ -72,16 +72,20 @@ pub(crate) async fn remove(context: Context, fields: Box<ChangeParams>) -> Handl
 }
 
 /// The error is retryable, since a cluster that has just started reaches its level a moment later.
-pub(crate) async fn require_level_6(
+pub(crate) async fn require_level(
     context: &Context,
     shared: &SharedConfig,
+    needed: Level,
 ) -> Result<(), Problem> {
     let state = context.state();
-    if state.config.stored_level() < Level::VERSION_0_5 {
-        let detail = "this needs level 6: upgrade all servers, and remove their TENURE_MAX_LEVEL";
+    if state.config.stored_level() < needed {
+        let detail = format!(
+            "this needs level {}: upgrade all servers, and remove their TENURE_MAX_LEVEL",
+            needed.get()
+        );
         return Err(Problem::new(codes::NOT_READY, detail));
     }
-    let checked = Box::pin(check_groups_have_level_6(&state.groups, shared)).await;
+    let checked = Box::pin(check_groups_have_level(&state.groups, shared, needed)).await;
     checked.map_err(|error| Problem::new(codes::NOT_READY, error.to_string()))
 }
 

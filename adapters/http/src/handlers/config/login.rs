@@ -13,7 +13,7 @@ use crate::state::sign_in::id_token::{Claims, IdToken};
 use crate::state::sign_in::provider::{AuthorizationCode, Discovery};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use tenure_core::config::{SignedKey, TokenClaims as _, TrustRule};
+use tenure_core::config::{Rights, SignedKey, TokenClaims as _, TrustRule};
 use tenure_core::wire::codes;
 use tenure_host::log_refused_credential;
 use tenure_rt::clock::{self, millis, time_of_day};
@@ -31,11 +31,13 @@ documents! {
     }
 
     /// The values for an authorization request.
-    pub struct ProviderBody of(discovery: &Discovery, audience: &str) {
+    pub struct ProviderBody of(discovery: &Discovery, audience: &str, redirect_uris: BTreeSet<&String>) {
         issuer: String = discovery.issuer.clone(),
         client_id: String = audience.to_owned(),
         authorization_endpoint: String = discovery.authorization_endpoint.clone(),
         scope: String = discovery.scope(),
+        /// The rules' own forms of a loopback address, if they have another port. Some providers accept only those.
+        redirect_uris?: Vec<String> = redirect_uris.into_iter().cloned().collect(),
     }
 
     /// The result of a sign-in.
@@ -69,15 +71,17 @@ pub(crate) async fn list_providers(
     let _waiting = context.head().charge();
     let config = context.config();
     let rules = config.shared().rights().trust_rules();
-    let clients = BTreeSet::from_iter(
-        rules
-            .iter()
-            .filter(|it| it.allows_redirect(&uri))
-            .map(|it| (&it.issuer, &it.audience)),
-    );
+    let mut clients = BTreeMap::<_, BTreeSet<_>>::new();
+    for rule in rules.iter().filter(|rule| rule.allows_redirect(&uri)) {
+        let others = rule.redirects_matching(&uri).filter(|own| **own != uri);
+        clients
+            .entry((&rule.issuer, &rule.audience))
+            .or_default()
+            .extend(others);
+    }
     let mut providers = Vec::new();
     let mut problem = None;
-    for (issuer, audience) in clients {
+    for ((issuer, audience), redirect_uris) in clients {
         match context
             .state()
             .sign_in
@@ -85,7 +89,7 @@ pub(crate) async fn list_providers(
             .discovery_for_people()
             .await
         {
-            Ok(discovery) => providers.push(ProviderBody::of(&discovery, audience)),
+            Ok(discovery) => providers.push(ProviderBody::of(&discovery, audience, redirect_uris)),
             Err(error) => problem = Some(log_and_conceal(&context, &error)),
         }
     }
@@ -118,15 +122,17 @@ pub(crate) async fn sign_in(context: Context, mut fields: Box<LoginParams>) -> H
         "send either `id_token` or `code`",
     )?;
     let _waiting = context.head().charge();
-    let all = current_rules(&context).await?;
+    let rights = current_rights(&context).await?;
     let user = fields.login_user.take();
     let rules = Vec::from_iter(
-        all.iter()
+        rights
+            .trust_rules()
+            .iter()
             .filter(|rule| user.as_ref().is_none_or(|it| *it == rule.user)),
     );
     let keys = match &fields.id_token {
-        Some(token) => sign_in_job(&context, rules, token).await,
-        None => sign_in_person(&context, rules, &authorization_code(*fields)?).await,
+        Some(token) => sign_in_job(&context, &rights, rules, token).await,
+        None => sign_in_person(&context, &rights, rules, &authorization_code(*fields)?).await,
     };
     let keys = keys.map_err(|error| log_and_conceal(&context, &error))?;
     Ok(json_ok_without_slot(&LoginBody::of(keys)))
@@ -150,7 +156,7 @@ fn authorization_code(fields: LoginParams) -> Result<AuthorizationCode, Problem>
 }
 
 /// The rules as of this request or later. A server that is behind would refuse a job for good.
-async fn current_rules(context: &Context) -> Result<Arc<[TrustRule]>, Problem> {
+async fn current_rights(context: &Context) -> Result<Arc<Rights>, Problem> {
     let arrived = clock::now();
     let mut last = context.state().sign_in.last_rules().await;
     if last.asked_at <= arrived {
@@ -158,12 +164,12 @@ async fn current_rules(context: &Context) -> Result<Arc<[TrustRule]>, Problem> {
         let read = Context::for_background_task(context.shared_state())
             .read_config(false)
             .await;
-        last.rules = read
+        last.rights = read
             .ok()
-            .map(|(shared, ..)| shared.rights().trust_rules().into());
+            .map(|(shared, ..)| Arc::new(shared.rights().clone()));
         last.asked_at = asked_at;
     }
-    last.rules.clone().ok_or_else(|| {
+    last.rights.clone().ok_or_else(|| {
         Problem::new(
             codes::NOT_READY,
             "this server cannot read the current trust rules: try again, or use another server",
@@ -173,6 +179,7 @@ async fn current_rules(context: &Context) -> Result<Arc<[TrustRule]>, Problem> {
 
 async fn sign_in_job(
     context: &Context,
+    rights: &Rights,
     mut rules: Vec<&TrustRule>,
     token: &str,
 ) -> Result<Vec<SignedKeyBody>, SignInError> {
@@ -189,13 +196,14 @@ async fn sign_in_job(
         .state()
         .sign_in
         .provider(issuer)
-        .verify(&token)
+        .verify_job(&token)
         .await?;
-    issue_keys(context, &rules, &claims)
+    issue_keys(context, rights, &rules, &claims)
 }
 
 async fn sign_in_person(
     context: &Context,
+    rights: &Rights,
     mut rules: Vec<&TrustRule>,
     code: &AuthorizationCode,
 ) -> Result<Vec<SignedKeyBody>, SignInError> {
@@ -211,24 +219,15 @@ async fn sign_in_person(
         ));
     }
     let provider = context.state().sign_in.provider(&code.issuer);
-    let token = provider
-        .redeem(
-            code,
-            CodeSender::new(context.client_ip(), context.headers()),
-        )
-        .await?;
-    let claims = provider.verify(&IdToken::parse(&token)?).await?;
-    if claims.string("nonce") != Some(&code.nonce) {
-        return Err(SignInError::Refused(
-            "the claim nonce is that of another sign-in".into(),
-        ));
-    }
-    issue_keys(context, &rules, &claims)
+    let sender = CodeSender::new(context.client_ip(), context.headers());
+    let claims = Box::pin(provider.identify_person(code, sender, &rules)).await?;
+    issue_keys(context, rights, &rules, &claims)
 }
 
 /// Signs a key for each user with a matching rule. Of one user's rules, the oldest counts.
 fn issue_keys(
     context: &Context,
+    rights: &Rights,
     rules: &[&TrustRule],
     claims: &Claims,
 ) -> Result<Vec<SignedKeyBody>, SignInError> {
@@ -239,7 +238,8 @@ fn issue_keys(
         match rule.name_for(claims) {
             Ok(_) if keys.contains_key(&rule.user) => {}
             Ok(name) => {
-                let key = SignedKeyBody::of(rule, &name, &keyring.issue_signed_key(rule, &name));
+                let key =
+                    SignedKeyBody::of(rule, &name, &keyring.issue_signed_key(rights, rule, &name));
                 let from = context.client_ip().map(display);
                 tracing::info!(target: "audit", user = key.name, from, rule = %rule.id, "signed in");
                 keys.insert(&rule.user, key);
@@ -268,7 +268,7 @@ fn log_and_conceal(context: &Context, error: &SignInError) -> Problem {
         ),
         SignInError::Unavailable(_) => Problem::new(
             codes::NOT_READY,
-            "the identity provider cannot be used: try again in a minute; an admin finds the reason in this server's log",
+            "the identity provider cannot be used: try again in a few seconds; an admin finds the reason in this server's log",
         ),
         SignInError::TooManyCodes => Problem::new(
             codes::BUSY,

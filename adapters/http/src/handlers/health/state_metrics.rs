@@ -119,6 +119,9 @@ impl Scrape {
         });
         let help = "Users whose API keys have all expired, or belong to a dropped token key.";
         self.gauge("tenure_users_without_key", help, users.len() as f64);
+        let help = "Trust rules that admit other customers of a shared issuer, or whose sign-ins lack a permission because of its quota.";
+        let faulty = rights.count_faulty_trust_rules();
+        self.gauge("tenure_faulty_trust_rules", help, faulty as f64);
         let help = "Expired API keys that clients have sent to this server in the last eight days.";
         let usage = state.config.key_usage();
         let time_of_day = clock::time_of_day();

@@ -63,7 +63,7 @@ impl CodeLimit {
         })
     }
 
-    /// The code was valid.
+    /// The provider has not refused the code.
     pub(super) fn refund(&mut self, charge: &Charge) {
         if let Some(until) = self.0.get_mut(&charge.0) {
             *until = until.minus(INTERVAL);

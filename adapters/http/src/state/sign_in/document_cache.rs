@@ -9,7 +9,16 @@ use tenure_rt::{clock, lock, spawn, sync};
 const FRESH_FOR: Duration = Duration::from_hours(1);
 /// How long it is used while the provider fails.
 const USABLE_FOR: Duration = Duration::from_hours(24);
-const FETCH_INTERVAL: Duration = Duration::from_mins(1);
+/// The pause after each fetch.
+const FETCH_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What a caller does who needs a fetch during that pause.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(super) enum DuringPause {
+    /// For callers whose number is bounded.
+    Wait,
+    Fail,
+}
 
 pub(super) struct DocumentCache<T> {
     /// The document, with the time at which it was requested.
@@ -25,7 +34,7 @@ struct Fetched<T> {
 
 #[derive(Default)]
 struct Attempt {
-    at: Option<HostTime>,
+    ended_at: Option<HostTime>,
     error: Option<String>,
 }
 
@@ -37,52 +46,65 @@ impl<T: Send + Sync + 'static> DocumentCache<T> {
         }
     }
 
-    /// Returns the document. It runs `fetch` first if that is old or not `is_sufficient`, at most once a minute.
+    /// Returns the document. It runs `fetch` first if that is old or not `is_sufficient`. Only the result of the
+    /// caller's own fetch may be insufficient.
     pub(super) async fn get(
         &self,
+        during_pause: DuringPause,
         is_sufficient: impl Fn(&T) -> bool,
         fetch: impl Future<Output = Result<T, String>> + Send + 'static,
     ) -> Result<Arc<T>, String> {
-        self.get_at(clock::now(), is_sufficient, fetch).await
+        self.get_at(clock::now(), during_pause, is_sufficient, fetch)
+            .await
     }
 
     async fn get_at(
         &self,
         now: HostTime,
+        during_pause: DuringPause,
         is_sufficient: impl Fn(&T) -> bool,
         fetch: impl Future<Output = Result<T, String>> + Send + 'static,
     ) -> Result<Arc<T>, String> {
+        let arrived = clock::now();
+        let current_time = move || now.plus(clock::now().since(arrived));
         let younger_than = |age| {
             lock(&self.document)
                 .as_ref()
                 .filter(|it| now.since(it.at) < age)
                 .map(|it| Arc::clone(&it.value))
         };
-        if let Some(fresh) = younger_than(FRESH_FOR).filter(|it| is_sufficient(it)) {
+        let sufficient = |age| younger_than(age).filter(|document| is_sufficient(document));
+        if let Some(fresh) = sufficient(FRESH_FOR) {
             return Ok(fresh);
         }
         let mut attempt = Arc::clone(&self.last_attempt).lock_owned().await;
-        if attempt.at.is_none_or(|at| now.since(at) >= FETCH_INTERVAL) {
-            attempt.at = Some(now);
-            let document = Arc::clone(&self.document);
-            // In a task of its own, or a client could waste each minute's attempt by hanging up.
-            let task = spawn(async move {
-                attempt.error = fetch
-                    .await
-                    .map(|it| {
-                        *lock(&document) = Some(Fetched {
-                            value: Arc::new(it),
-                            at: now,
-                        })
-                    })
-                    .err();
-                attempt
-            });
-            attempt = task.await.map_err(|error| error.to_string())?;
+        let pause_end = attempt.ended_at.map_or(now, |at| at.plus(FETCH_INTERVAL));
+        if pause_end > now {
+            if let Some(usable) = sufficient(USABLE_FOR) {
+                return Ok(usable);
+            }
+            // Callers that have queued behind one fetch do not each wait for another.
+            if during_pause == DuringPause::Fail || attempt.ended_at > Some(now) {
+                let reason =
+                    "the token names an unknown key, and its keys were fetched a moment ago";
+                return Err(attempt.error.clone().unwrap_or_else(|| reason.into()));
+            }
+            clock::sleep(pause_end.since(current_time())).await;
         }
-        let usable =
-            younger_than(USABLE_FOR).filter(|it| attempt.error.is_none() || is_sufficient(it));
-        usable.ok_or_else(|| attempt.error.clone().unwrap_or_default())
+        let document = Arc::clone(&self.document);
+        // In a task of its own, or a client could waste each attempt by hanging up.
+        let task = spawn(async move {
+            let attempt = &mut *attempt;
+            let fetched = fetch.await.map(Arc::new);
+            if let Ok(value) = fetched.clone() {
+                *lock(&document) = Some(Fetched { value, at: now });
+            }
+            attempt.error = fetched.as_ref().err().cloned();
+            attempt.ended_at = Some(current_time());
+            fetched
+        });
+        let fetched = task.await.map_err(|error| error.to_string())?;
+        fetched.or_else(|error| sufficient(USABLE_FOR).ok_or(error))
     }
 }
 
@@ -97,11 +119,11 @@ mod tests {
         // The second, the version that is wanted, the one that the provider has, and the result.
         let steps = [
             (0, 1, None, None),
-            (59, 1, Some(1), None),
-            (60, 1, Some(1), Some(1)),
-            (119, 2, Some(2), Some(1)),
-            (120, 2, Some(2), Some(2)),
-            (HOUR + 119, 2, Some(3), Some(2)),
+            (4, 1, Some(1), None),
+            (6, 1, Some(1), Some(1)),
+            (10, 2, Some(2), None),
+            (12, 3, Some(2), Some(2)),
+            (HOUR + 11, 2, Some(3), Some(2)),
             (2 * HOUR, 2, Some(3), Some(3)),
             (25 * HOUR, 3, None, Some(3)),
             (25 * HOUR, 4, None, None),
@@ -111,7 +133,9 @@ mod tests {
             for (second, wanted, offered, expected) in steps {
                 let now = HostTime::ZERO.plus(Duration::from_secs(second));
                 let fetch = async move { offered.ok_or_else(|| "down".to_owned()) };
-                let found = cache.get_at(now, |it| *it >= wanted, fetch).await;
+                let found = cache
+                    .get_at(now, DuringPause::Fail, |it| *it >= wanted, fetch)
+                    .await;
                 assert_eq!(found.ok().map(|it| *it), expected, "at {second}");
             }
         })

@@ -60,10 +60,19 @@ impl IssuerSettings {
     }
 
     pub(super) async fn get(&self, url: &str) -> Result<Value, String> {
-        let authorization = match &self.token_file {
-            Some(path) => Some(format!("Bearer {}", read_file(path).await?)),
+        let token = match &self.token_file {
+            Some(path) => Some(read_file(path).await?),
             None => None,
         };
+        self.get_with_token(url, token).await
+    }
+
+    pub(super) async fn get_with_token(
+        &self,
+        url: &str,
+        token: Option<String>,
+    ) -> Result<Value, String> {
+        let authorization = token.map(|token| format!("Bearer {token}"));
         let answer = self.send(url, authorization, &[]).await?;
         match answer.status {
             200 if answer.document.is_object() => Ok(answer.document),
@@ -100,7 +109,7 @@ impl IssuerSettings {
                     AUTHORIZATION,
                     value
                         .try_into()
-                        .map_err(|_| io::Error::other("token_file has more than one line"))?,
+                        .map_err(|_| io::Error::other("the bearer token has more than one line"))?,
                 );
             }
             let stream = erase_type(dialer.dial(&url.address().to_string(), TIMEOUT)).await?;

@@ -212,7 +212,7 @@ fn a_signed_key_needs_its_token_key_its_rule_and_its_time() {
         let sibling = TrustRule::sample("qa", 2);
         let with_sibling = changed(&genesis(), &Change::Trust(Box::new(sibling)));
         let with_both = changed(&with_sibling, &Change::Trust(Box::new(rule.clone())));
-        let key = signer_with(7).issue(&rule, "ann", NOW, None, "20cd");
+        let key = signer_with(7).issue(&Rights::default(), &rule, "ann", NOW, None, "20cd");
         let Principal::Signed(proof) = Identity::of_api_key(key).principal else {
             panic!("it is signed");
         };
@@ -245,14 +245,21 @@ fn the_signature_covers_each_part_that_a_client_could_take_from_another_key() {
         Principal::Signed(proof) => proof.to_hex(),
         other => panic!("{other:?}"),
     };
-    let own = proof_in(signer.issue(&rules[0], "ann", NOW, None, "20cd"));
+    let own = proof_in(signer.issue(&Rights::default(), &rules[0], "ann", NOW, None, "20cd"));
     let signature_at = own.len() - 32;
     for other in [
-        signer.issue(&rules[1], "ann", NOW, None, "20cd"),
-        signer.issue(&rules[0], "bob", NOW, None, "20cd"),
-        signer.issue(&rules[0], "ann", later, None, "20cd"),
-        signer.issue(&rules[0], "ann", NOW, Some("11111111"), "20cd"),
-        signer.issue(&rules[0], "ann", NOW, None, "20ce"),
+        signer.issue(&Rights::default(), &rules[1], "ann", NOW, None, "20cd"),
+        signer.issue(&Rights::default(), &rules[0], "bob", NOW, None, "20cd"),
+        signer.issue(&Rights::default(), &rules[0], "ann", later, None, "20cd"),
+        signer.issue(
+            &Rights::default(),
+            &rules[0],
+            "ann",
+            NOW,
+            Some("11111111"),
+            "20cd",
+        ),
+        signer.issue(&Rights::default(), &rules[0], "ann", NOW, None, "20ce"),
     ] {
         let other = proof_in(other);
         let is_admitted = |signed: &str| {
@@ -268,7 +275,14 @@ fn the_signature_covers_each_part_that_a_client_could_take_from_another_key() {
 
 #[test]
 fn a_signed_key_with_another_name_is_no_signed_key() {
-    let key = signer_with(7).issue(&TrustRule::sample("qa", 1), "ann", NOW, None, "20cd");
+    let key = signer_with(7).issue(
+        &Rights::default(),
+        &TrustRule::sample("qa", 1),
+        "ann",
+        NOW,
+        None,
+        "20cd",
+    );
     assert!(SignedKey::parse(&key).is_some());
     assert_eq!(SignedKey::parse(&key.replace("616e6e_", "626f62_")), None);
 }
@@ -277,7 +291,7 @@ fn a_signed_key_with_another_name_is_no_signed_key() {
 fn acting_for_another_user_needs_each_of_its_conditions() {
     let rule = TrustRule::sample("qa", 1);
     let shared = changed(&genesis(), &Change::Trust(Box::new(rule.clone())));
-    let signed = signer_with(7).issue(&rule, "ann", NOW, None, "20cd");
+    let signed = signer_with(7).issue(&Rights::default(), &rule, "ann", NOW, None, "20cd");
     let signed = Identity::of_api_key(signed).principal;
     let is_allowed = |principal, user, name: Option<&str>| {
         let on_behalf_of = name.map(Box::from);

@@ -37,7 +37,7 @@ fn a_thousand_users_fit_and_a_request_reads_only_its_own_rules() {
             .iter()
             .all(|it| it.used * 10 < it.max * 9)
     );
-    assert!(!shared.is_copyable_below_level_6());
+    assert!(shared.level_to_copy().is_some());
     let stored = SharedConfig::parse(&shared.encode()).unwrap();
     assert!(stored == shared);
     let user = &stored

@@ -68,7 +68,7 @@ fn a_key_is_extended_for_its_own_user_only() {
             .is_ok()
     };
     assert!(!works(&shared) && works(&extended));
-    assert!(shared.is_copyable_below_level_6() && !extended.is_copyable_below_level_6());
+    assert!(shared.level_to_copy().is_none() && extended.level_to_copy().is_some());
 }
 
 #[test]

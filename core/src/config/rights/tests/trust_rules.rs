@@ -143,7 +143,7 @@ fn the_most_rules_are_stored_and_leave_with_their_user() {
         .take(TRUST_RULES_MAX)
         .fold(genesis(), |shared, id| changed(&shared, &large(id)));
     assert_eq!(SharedConfig::parse(&full.encode()).as_ref(), Ok(&full));
-    assert!(!full.is_copyable_below_level_6());
+    assert!(full.level_to_copy().is_some());
     assert_eq!(refused(&full, &large(200)), ChangeConflict::TrustRules);
     assert_eq!(
         changed(&full, &Change::RemoveUser("ci".into()))

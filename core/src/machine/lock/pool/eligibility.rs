@@ -105,7 +105,9 @@ impl Machine {
     pub(in crate::machine) fn review_eligibility_after(&mut self, old: &SharedConfig) {
         let had = old.rights();
         let has = self.shared.rights();
-        let has_other_rights = had.rules() != has.rules() || had.enforcement() != has.enforcement();
+        let has_other_rights = had.rules() != has.rules()
+            || had.enforcement() != has.enforcement()
+            || has.has_other_sign_in_quotas_than(had);
         let zones = self.zones.keys().copied().filter(|zone| {
             has_other_rights && self.has_pool_claims(*zone)
                 || old.access(*zone) != self.shared.access(*zone)

@@ -3,7 +3,7 @@
 use super::recheck::{LOCK, is_free};
 use super::*;
 use crate::base::time::TimeOfDay;
-use crate::config::{Identity, TrustRule, TrustRuleId, Unauthenticated};
+use crate::config::{Identity, Rights, TrustRule, TrustRuleId, Unauthenticated};
 use crate::node::SecondKeyRole;
 
 const START: TimeOfDay = TimeOfDay::from_millis(1_800_000_000_000);
@@ -23,7 +23,14 @@ fn signed_in(user: &str) -> (World, String) {
     let signer = Secrets::new(TOKEN_KEY).key_signer();
     (
         world,
-        signer.issue(&TrustRule::sample(user, 1), "ann", START, None, "20cd"),
+        signer.issue(
+            &Rights::default(),
+            &TrustRule::sample(user, 1),
+            "ann",
+            START,
+            None,
+            "20cd",
+        ),
     )
 }
 
@@ -250,6 +257,7 @@ fn each_request_that_stays_open_ends_with_its_key() {
 fn all_keys_of_a_person_have_one_account() {
     let account = |name, at| {
         let key = Secrets::new(TOKEN_KEY).key_signer().issue(
+            &Rights::default(),
             &TrustRule::sample("qa", 1),
             name,
             at,
@@ -260,4 +268,105 @@ fn all_keys_of_a_person_have_one_account() {
     };
     assert_eq!(account("ann", START), account("ann", TimeOfDay::ZERO));
     assert_ne!(account("ann", START), account("bob", START));
+}
+
+fn rights_of(world: &World) -> Rights {
+    world.nodes[&1]
+        .view()
+        .machine
+        .shared_config()
+        .rights()
+        .clone()
+}
+
+fn sign_in_at(world: &World, rule: &TrustRule, name: &str, seconds: u32) -> String {
+    let signer = Secrets::new(TOKEN_KEY).key_signer();
+    signer.issue(
+        &rights_of(world),
+        rule,
+        name,
+        START.plus(MS * 1000 * seconds),
+        None,
+        "20cd",
+    )
+}
+
+fn sign_out_at(world: &mut World, name: &str, seconds: u32) {
+    let record = rights_of(world).plan_sign_out(name, START.plus(MS * 1000 * seconds));
+    configure(world, Change::SignOut(record.unwrap().into()));
+}
+
+#[test]
+fn a_sign_out_ends_only_the_earlier_keys_of_one_person() {
+    let (mut world, _) = signed_in("lock");
+    let own = TrustRule::sample("lock", 1);
+    let other_user = TrustRule::sample("read", 3);
+    let other_issuer = TrustRule {
+        issuer: "https://other.example".into(),
+        ..TrustRule::sample("force", 4)
+    };
+    let other_claim = TrustRule {
+        name_claim: "email".into(),
+        ..TrustRule::sample("admin", 5)
+    };
+    for rule in [&other_user, &other_issuer, &other_claim] {
+        configure(&mut world, Change::Trust(rule.clone().into()));
+    }
+    // The first key is from a server whose clock is ahead.
+    let mut keys = Vec::from([
+        (sign_in_at(&world, &own, "ann", 50), false),
+        (sign_in_at(&world, &other_user, "ann", 0), false),
+        (sign_in_at(&world, &own, "bob", 0), true),
+        (sign_in_at(&world, &other_issuer, "ann", 0), true),
+        (sign_in_at(&world, &other_claim, "ann", 0), true),
+    ]);
+    sign_out_at(&mut world, "lock+ann", 0);
+    let between = sign_in_at(&world, &own, "ann", 0);
+    assert!(is_accepted(&mut world, &between));
+    sign_out_at(&mut world, "lock+ann", 0);
+    keys.extend([(between, false), (sign_in_at(&world, &own, "ann", 0), true)]);
+    for (nth, (key, is_valid)) in keys.iter().enumerate() {
+        assert_eq!(is_accepted(&mut world, key), *is_valid, "{nth}");
+    }
+}
+
+#[test]
+fn the_record_of_a_sign_out_lasts_as_long_as_a_key_could() {
+    let (mut world, _) = signed_in("lock");
+    let count = |world: &World| {
+        rights_of(world)
+            .sign_outs_missing_in(&Rights::default())
+            .count()
+    };
+    sign_out_at(&mut world, "ann", 0);
+    let later = sign_in_at(&world, &TrustRule::sample("lock", 1), "ann", 69);
+    sign_out_at(&mut world, "bob", 69);
+    assert_eq!(count(&world), 2);
+    sign_out_at(&mut world, "eve", 70);
+    assert_eq!(count(&world), 2);
+    set_clock(&mut world, 70);
+    assert!(is_accepted(&mut world, later));
+}
+
+#[test]
+fn a_sign_out_ends_each_waiting_claim_of_one_person() {
+    for is_booking in [false, true] {
+        for (name, is_served) in [("ann", false), ("bob", true)] {
+            let (mut world, key) = signed_in("lock");
+            let held = granted(&mut world, "", acquire(LOCK, 0));
+            let ClientRequest::Acquire(mut claim) = acquire(LOCK, 60_000) else {
+                panic!("it is a claim");
+            };
+            claim.detached = is_booking;
+            claim.owner = Some("ann".into());
+            submit_as(
+                &mut world,
+                Identity::of_api_key(key),
+                ClientRequest::Acquire(claim),
+            );
+            sign_out_at(&mut world, name, 0);
+            request_as(&mut world, "", ClientRequest::release(held));
+            assert_eq!(is_free(&world), !is_served, "{is_booking} {name}");
+        }
+    }
 }

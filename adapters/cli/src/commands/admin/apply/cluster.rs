@@ -4,6 +4,7 @@ use super::connection::Connection;
 use super::state::{Fields, Item, NONE, State, label_fields};
 use super::trust;
 use super::values::{SETTINGS, format_lock, normalize};
+use crate::commands::admin::user::trust::rule_of_body;
 use crate::output::exit::Exit;
 use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};
 use jiff::{Timestamp, Unit};
@@ -137,7 +138,7 @@ impl Cluster {
             self.state.insert(item, fields);
         }
         for body in array_or_empty(&body["trust_rules"]) {
-            let rule = trust::rule_of_body(user, read_body(body)?)?;
+            let rule = rule_of_body(user, &read_body(body)?)?;
             self.trust_rule_ids
                 .insert(trust::item_of(&rule), read_body(&body["id"])?);
             self.state

@@ -90,7 +90,12 @@ pub(super) async fn execute(
             if is_config {
                 change = read_body(&answer["change"])?;
             }
-            for warning in array_or_empty(&answer["warnings"]) {
+            // A wider trust rule is in the file too, or is about to be removed.
+            let is_trust_rule = matches!(step.item, Item::Trust { .. });
+            for warning in array_or_empty(&answer["warnings"])
+                .iter()
+                .filter(|_| !is_trust_rule)
+            {
                 let warning = safe_json_text(warning);
                 let line = format!("tenure: warning: {}: {warning}\n", step.item);
                 drop(StderrWriter.write_all(line.as_bytes())); // it erases the progress first

@@ -3,14 +3,12 @@
 use super::state::{Fields, Item};
 use super::toml_node::{Mistake, Node};
 use super::values::{format_ms, parse_ms};
-use crate::output::exit::Exit;
 use crate::output::text::join_with;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fmt;
 use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_core::config::{ClaimCondition, TrustRule};
-use tenure_server::bodies::TrustRuleBody;
 
 /// The parts of a rule that cannot change while it keeps its ID.
 #[derive(Clone, Debug, Eq, Ord, PartialEq, PartialOrd)]
@@ -73,20 +71,6 @@ pub(super) fn fields_of(rule: &TrustRule) -> Fields {
             .then(|| ("redirects".into(), redirects.to_string())),
     );
     fields
-}
-
-pub(super) fn rule_of_body(user: &str, body: TrustRuleBody) -> Result<TrustRule, Exit> {
-    let claims = body.claims.iter().map(|it| ClaimCondition::parse(it));
-    Ok(TrustRule {
-        user: user.into(),
-        claims: claims.collect::<Result<_, _>>().map_err(Exit::refused)?,
-        issuer: body.issuer,
-        audience: body.audience,
-        name_claim: body.name_claim,
-        key_ttl_ms: body.ttl_ms,
-        redirect_uris: body.redirect_uris.into_iter().collect(),
-        ..TrustRule::default()
-    })
 }
 
 pub(super) fn rule_of_table(user: &str, node: Node<'_>) -> Result<TrustRule, Mistake> {

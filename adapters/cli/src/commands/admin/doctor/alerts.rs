@@ -51,6 +51,7 @@ alerts! {
     "locks": STUCK_LOCK = "TenureStuckLock";
     "users":
         API_KEY_ENDS = "TenureApiKeyEnds",
+        FAULTY_TRUST_RULE = "TenureFaultyTrustRule",
         USER_WITHOUT_KEY = "TenureUserWithoutKey";
     "clocks": CLOCKS_DIFFER = "TenureClocksDiffer";
     "disks":

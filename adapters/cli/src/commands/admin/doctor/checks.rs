@@ -17,6 +17,7 @@ mod history;
 mod locks;
 mod quorum;
 mod servers;
+mod sign_in;
 mod token_keys;
 mod zones;
 
@@ -47,6 +48,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
         zones::run_checks,
         locks::run_checks,
         api_keys::run_checks,
+        sign_in::run_checks,
         clocks::run_checks,
         disks::run_checks,
         history::run_checks,

@@ -1,53 +1,148 @@
-//! `user rm`: removes a user, whose grants stay.
+//! `user rm`, `user sign-out` and `user untrust`: each ends access and waiting claims, but no grant.
 
 use super::user_url_path;
 use crate::args::ServiceArgs;
-use crate::commands::admin::config_change::{print_config_change, send_config_change};
+use crate::commands::admin::config_change::{
+    format_config_change, print_config_change, send_config_change,
+};
 use crate::connect::all_zones::visit_pages;
+use crate::connect::waiting_claims::{WaitingClaim, visible_zones, visit_waiting_claims};
 use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::format_json_lock_name;
+use crate::output::print::print_line;
 use crate::output::response_reader::{read_body, safe_json_text};
+use std::time::Duration;
 use tenure_core::base::value_parsers::trim_pasted_value;
-use tenure_server::bodies::LockBody;
+use tenure_core::config::TrustRuleId;
+use tenure_rt::clock;
+use tenure_server::bodies::{HolderBody, LockBody, SignOutBody};
 use tenure_server::console::shell_quote::quote;
+
+/// A group that does not answer must not delay the end of an access for long.
+const LISTING_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn remove_user(name: &str, service: &ServiceArgs) -> Result<(), Exit> {
     let path = user_url_path(name);
     print_config_change(&send_config_change("DELETE", &path, Vec::new(), None, service).await?)?;
-    let listed = visit_pages(service, "locks", "", |rows| {
-        for row in rows {
-            warn_of_grants(
-                trim_pasted_value(name),
-                &safe_json_text(&row["zone"]),
-                &read_body(row)?,
-            );
-        }
-        Ok(true)
-    });
-    if let Err(exit) = listed.await {
+    // This includes the grants that the user has taken on behalf of others.
+    let name = trim_pasted_value(name);
+    let is_removed = |user: &str| user == name || user.split('+').next() == Some(name);
+    warn_of_grants(is_removed, "user removed", service).await;
+    Ok(())
+}
+
+pub(super) async fn sign_out(name: &str, service: &ServiceArgs) -> Result<(), Exit> {
+    let waiting = SignedInClaims::read(service).await;
+    let path = format!("{}:sign-out", user_url_path(name));
+    let answer = send_config_change("POST", &path, Vec::new(), None, service).await?;
+    let names = read_body::<SignOutBody>(&answer)?.names;
+    print_line(format!(
+        "{}   signed out {}",
+        format_config_change(&answer),
+        terminal_safe_text(names.join(", "))
+    ))?;
+    let is_signed_out = |user: &str| names.iter().any(|name| name == user);
+    let cancelled = waiting.report_cancelled(|claim| is_signed_out(&claim.user));
+    if cancelled + warn_of_grants(is_signed_out, "signed out", service).await == 0 {
         eprintln!(
-            "tenure: warning: the user is removed, but may still hold locks. They cannot be listed: {exit}"
+            "tenure: no lock or waiting claim has this name. Its spelling and case must be those of `tenure history`"
         );
     }
     Ok(())
 }
 
-/// Includes the grants that the user has taken on behalf of others.
-fn warn_of_grants(user: &str, zone: &str, lock: &LockBody) {
-    for held in &lock.holders {
-        if held.user != user && held.user.split('+').next() != Some(user) {
-            continue;
+pub(super) async fn remove_trust_rule(id: TrustRuleId, service: &ServiceArgs) -> Result<(), Exit> {
+    let waiting = SignedInClaims::read(service).await;
+    let path = format!("/v1/trust-rules/{id}");
+    print_config_change(&send_config_change("DELETE", &path, Vec::new(), None, service).await?)?;
+    eprintln!(
+        "tenure: all sign-ins by this rule have ended, and their waiting claims are cancelled. For one person, use `tenure user sign-out`"
+    );
+    waiting.report_cancelled(|claim| claim.trust_rule == Some(id.to_string()));
+    Ok(())
+}
+
+/// The waiting claims of people and jobs before a change, each with its zone.
+struct SignedInClaims {
+    claims: Vec<(String, WaitingClaim)>,
+    is_complete: bool,
+}
+
+impl SignedInClaims {
+    async fn read(service: &ServiceArgs) -> Self {
+        let mut claims = Vec::new();
+        let read_all = async {
+            for zone in visible_zones(service).await? {
+                let keep = |claim: WaitingClaim| {
+                    claims.extend(claim.user.contains('+').then(|| (zone.clone(), claim)))
+                };
+                visit_waiting_claims(service, &zone, "", keep).await?;
+            }
+            Ok::<_, Exit>(())
+        };
+        let result = clock::timeout(LISTING_TIMEOUT, Box::pin(read_all)).await;
+        Self {
+            claims,
+            is_complete: matches!(result, Some(Ok(()))),
         }
-        let left = held.remaining_ms.map(format_duration);
+    }
+
+    /// Returns their number.
+    fn report_cancelled(&self, is_cancelled: impl Fn(&WaitingClaim) -> bool) -> usize {
+        let cancelled = Vec::from_iter(self.claims.iter().filter(|(_, claim)| is_cancelled(claim)));
+        for (zone, claim) in &cancelled {
+            eprintln!(
+                "tenure: cancelled the {} of {} for {} in the zone {}",
+                if claim.detached { "booking" } else { "claim" },
+                terminal_safe_text(&claim.user),
+                claim.describe_target(),
+                terminal_safe_text(zone)
+            );
+        }
+        if !self.is_complete {
+            eprintln!(
+                "tenure: warning: the cancelled claims of some zones cannot be listed: run `tenure doctor`"
+            );
+        }
+        cancelled.len()
+    }
+}
+
+/// Returns the number of grants.
+async fn warn_of_grants(
+    is_meant: impl Fn(&str) -> bool,
+    reason: &str,
+    service: &ServiceArgs,
+) -> usize {
+    let mut count = 0;
+    let listed = visit_pages(service, "locks", "", |rows| {
+        for row in rows {
+            let lock: LockBody = read_body(row)?;
+            for held in lock.holders.iter().filter(|held| is_meant(&held.user)) {
+                warn_of_grant(&lock.lock, held, &safe_json_text(&row["zone"]), reason);
+                count += 1;
+            }
+        }
+        Ok(true)
+    });
+    if let Err(exit) = listed.await {
         eprintln!(
-            "tenure: warning: {} still holds {} {}. To free it: tenure force-unlock {} --zone {zone} --fence {} --reason 'user removed'",
-            terminal_safe_text(&*held.user),
-            format_json_lock_name(&lock.lock),
-            left.map_or_else(|| "without an end".to_owned(), |it| format!("for {it}")),
-            quote(&lock.lock),
-            held.fence
+            "tenure: warning: the access has ended, but locks may still be held. They cannot be listed: {exit}"
         );
     }
+    count
+}
+
+fn warn_of_grant(lock: &str, held: &HolderBody, zone: &str, reason: &str) {
+    let left = held.remaining_ms.map(format_duration);
+    eprintln!(
+        "tenure: warning: {} still holds {} {}. To free it: tenure force-unlock {} --zone {zone} --fence {} --reason '{reason}'",
+        terminal_safe_text(&*held.user),
+        format_json_lock_name(lock),
+        left.map_or_else(|| "without an end".to_owned(), |time| format!("for {time}")),
+        quote(lock),
+        held.fence
+    );
 }

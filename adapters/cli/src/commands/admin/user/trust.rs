@@ -1,10 +1,8 @@
-//! `user trust` and `user untrust`, and the table of trust rules.
+//! `user trust`, and the table of trust rules.
 
 use super::user_url_path;
 use crate::args::{ServiceArgs, parse_duration};
-use crate::commands::admin::config_change::{
-    format_config_change, print_config_change, send_config_change,
-};
+use crate::commands::admin::config_change::{format_config_change, send_config_change};
 use crate::output::duration::{format_exact_duration, to_millis};
 use crate::output::exit::Exit;
 use crate::output::print::print_line;
@@ -17,6 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_core::config::{ClaimCondition, TrustRule, TrustRuleId};
+use tenure_server::bodies::TrustRuleBody;
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -44,7 +43,7 @@ pub(crate) struct TrustArgs {
     /// How long a sign-in lasts, from 1s to 7d. Default: 12h.
     #[arg(long, value_name = "TIME", value_parser = parse_duration)]
     ttl: Option<Duration>,
-    /// Admit people instead of jobs, and let their browser return to this address. `tenure login` needs `http://127.0.0.1/callback`. May be repeated.
+    /// Admit people instead of jobs, and let their browser return to this address. `tenure login` needs one like `http://127.0.0.1:8250/callback`. May be repeated.
     #[arg(long, value_name = "URL")]
     redirect: Vec<String>,
     #[command(flatten)]
@@ -80,11 +79,6 @@ pub(super) async fn add(args: &TrustArgs) -> Result<(), Exit> {
     ))
 }
 
-pub(super) async fn remove(id: TrustRuleId, service: &ServiceArgs) -> Result<(), Exit> {
-    let path = format!("/v1/trust-rules/{id}");
-    print_config_change(&send_config_change("DELETE", &path, Vec::new(), None, service).await?)
-}
-
 pub(crate) fn rules_path(user: &str) -> String {
     format!("{}/trust-rules", user_url_path(user))
 }
@@ -101,6 +95,20 @@ pub(crate) fn rule_form(rule: &TrustRule) -> BTreeMap<String, String> {
         ("ttl".into(), format!("{}ms", rule.key_ttl_ms)),
         ("redirect_uris".into(), redirects.to_string()),
     ])
+}
+
+pub(crate) fn rule_of_body(user: &str, body: &TrustRuleBody) -> Result<TrustRule, Exit> {
+    let claims = body.claims.iter().map(|it| ClaimCondition::parse(it));
+    Ok(TrustRule {
+        user: user.into(),
+        claims: claims.collect::<Result<_, _>>().map_err(Exit::refused)?,
+        issuer: body.issuer.clone(),
+        audience: body.audience.clone(),
+        name_claim: body.name_claim.clone(),
+        key_ttl_ms: body.ttl_ms,
+        redirect_uris: body.redirect_uris.iter().cloned().collect(),
+        ..TrustRule::default()
+    })
 }
 
 /// Prints nothing for a cluster without rules.

@@ -53,6 +53,9 @@ impl Target<'_> {
             Item::Labels { .. } => Tags::from_text(&join_with(fields.values(), ", "))
                 .is_err()
                 .then_some("they do not fit beside the lock's other labels: add --prune"),
+            Item::Trust { user, tokens } if old.is_none() => {
+                tokens.to_rule(user, fields).check_new().err()
+            }
             Item::Key { .. } => {
                 let last = self.cluster.now() + Duration::from_millis(API_KEY_MS_MAX);
                 (key_expiry(fields) > last).then_some("an API key can last for at most ten years")

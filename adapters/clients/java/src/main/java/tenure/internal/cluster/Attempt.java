@@ -183,6 +183,10 @@ final class Attempt {
 
     private String describeRefusal(Json body) {
         if (body.text("code").equals("unauthenticated")) { // the server's advice is for the command line
+            if (!key.isPresent() && !System.getenv().getOrDefault("TENURE_ID_TOKEN", "").isEmpty()) {
+                return "not authenticated: this library does not exchange TENURE_ID_TOKEN;"
+                    + " run `tenure login --key-file FILE`, and set TENURE_API_KEY=@FILE";
+            }
             if (!key.isPresent()) {
                 return "not authenticated: set the option apiKey or TENURE_API_KEY";
             }
