@@ -265,6 +265,7 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
             Reply::Lock { view, slot, stamp }
         }
         ServerMessage::Verdict(ReadPoint { slot, stamp, .. }, verdict) => Reply::Verdict {
+            lock_delay_ms: 0,
             verdict,
             slot,
             stamp,

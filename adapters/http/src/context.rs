@@ -27,7 +27,7 @@ use crate::transport::connection_info::Source;
 use crate::transport::disconnect::CountGuard;
 use bytes::Bytes;
 use http::HeaderMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -46,6 +46,7 @@ use tenure_core::protocol::key::Key;
 use tenure_core::query::ItemView;
 use tenure_history::History;
 use tenure_host::{GroupDialer, PublishedConfig};
+use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::Dialer;
 use tenure_rt::net::tunnel::TunnelSender;
 use tenure_rt::tls::{AuthenticatedUser, OperatorCerts};
@@ -112,6 +113,8 @@ pub(crate) struct AppState {
     pub(crate) liveness: LivenessProbe,
     /// The maximum number of connections.
     pub(crate) connections_max: usize,
+    /// Limits the attached locks, which must leave connections for their renewals.
+    pub(crate) attachments: ConnectionLimit,
 }
 
 /// A request without its fields: what its address, its headers and its connection say.
@@ -359,8 +362,21 @@ impl Context {
     /// Whether the client itself has ended an answer that continues. A proxy closes its connection also
     /// if that of its client is reset.
     pub(crate) fn has_client_hung_up(&self) -> bool {
-        let has = |name| self.headers().contains_key(name);
-        !PROXY_HEADERS.into_iter().any(has) && self.head.source.has_client_hung_up()
+        !self.has_proxy_header() && self.head.source.has_client_hung_up()
+    }
+
+    /// The other end of the connection, unless that shows itself as a proxy or a server.
+    pub(crate) fn direct_peer(&self) -> Option<SocketAddr> {
+        self.head
+            .source
+            .peer_address()
+            .filter(|_| !self.has_proxy_header())
+    }
+
+    fn has_proxy_header(&self) -> bool {
+        PROXY_HEADERS
+            .into_iter()
+            .any(|name| self.headers().contains_key(name))
     }
 
     /// The context for a query of this server itself. The client needs no right for what the server

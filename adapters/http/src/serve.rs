@@ -173,6 +173,7 @@ pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), S
         wait_margin: WAIT_MARGIN,
         liveness: LivenessProbe::new(HANGS_AFTER),
         connections_max: limit.max_connections(),
+        attachments: ConnectionLimit::for_one_protocol(limit.max_connections() / 2),
     });
     if let Some(report) = served.on_readiness {
         drop(spawn(readiness_monitor::monitor_readiness(

@@ -2,6 +2,7 @@
 
 mod admission;
 mod ask_again;
+mod attachments;
 mod bookings;
 mod bounds;
 mod bounds_page;

@@ -30,6 +30,12 @@ enum ConnectionState {
 pub struct CloseMonitor(Arc<Mutex<ConnectionState>>);
 
 impl CloseMonitor {
+    /// Whether the client has closed the whole connection.
+    #[must_use]
+    pub fn is_closed_by_client(&self) -> bool {
+        matches!(*lock(&self.0), ConnectionState::ClosedByClient)
+    }
+
     /// Whether the client itself has ended an answer that hyper has just dropped.
     #[must_use]
     pub fn has_client_hung_up(&self) -> bool {

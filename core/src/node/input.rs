@@ -37,6 +37,9 @@ pub use grant_proof_requests::{
 pub use request_timing::RequestTiming;
 
 mod grant_proof_requests;
+mod holder_exit;
+
+pub use holder_exit::ExitTerms;
 mod request_timing;
 mod scheduling_cost;
 

@@ -487,6 +487,8 @@ pub enum Reply {
     Verdict {
         /// The result of the check.
         verdict: Verdict,
+        /// The lock delay of the grant, if it holds.
+        lock_delay_ms: u64,
         /// The slot at which this is true.
         slot: Slot,
         /// The leader's agreed time when it was asked.

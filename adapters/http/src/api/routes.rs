@@ -33,6 +33,7 @@ use crate::handlers::limits::{self, LimitsBody, OneLimitBody, OverridesBody, Rem
 use crate::handlers::lock_bodies::{
     ConvertedBody, GrantBody, LockBody, LocksBody, ReleasedBody, RenewedBody, WrittenBody,
 };
+use crate::handlers::locks::attach::{self, AttachedBody};
 use crate::handlers::locks::capacity::{self, ResizedBody};
 use crate::handlers::locks::force_unlock::{self, ForcedBody, KilledBody};
 use crate::handlers::locks::gate::{self, PassedBody};
@@ -142,6 +143,11 @@ operations! {
         "Check a grant",
         "Tells whether a grant still holds its lock. Name any of the grant's locks, and give its `fence`, its lock token or its `owner`. For a grant that has ended, `held` is false. A wrong lock token of a current grant gets `bad-proof`. A revoked grant still holds the lock, and has `revoked_ms`.",
         is_basic: true, headers: &["If-Match"], in_example: &["fence"], error_codes: &[codes::FENCE_MISMATCH];
+    POST "/v1/locks/{lock}:attach" attachLock, attach::attach => Json(schema_for::<AttachedBody>),
+        "Release a lock when its process ends",
+        "The response stays open after its first line. If the client closes the connection, the grant with this `Lock-Token` ends. A reset or a timeout ends only the attachment. Keep renewing the lock, and attach again if the response ends.\n\n\
+        Behind a proxy or NAT, the request fails with `unsupported`, and the lock stays a plain lease.",
+        required: &["Lock-Token", "client_address"], error_codes: &[codes::NOT_HELD, codes::UNSUPPORTED];
     POST "/v1/locks/{lock}:transfer" transferLock, transfer::transfer => Json(schema_for::<TransferredBody>),
         "Transfer a lock",
         "Hands the lock from its holder to the waiting claim with the ticket `to`, ahead of all other claims.",

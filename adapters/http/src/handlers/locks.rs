@@ -28,6 +28,7 @@ use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{PREFIX_NAME, encode_path_prefix};
 use tenure_core::query::{HeldBy, Listing, LockSearch, Selector};
 
+pub(crate) mod attach;
 pub(crate) mod capacity;
 pub(crate) mod force_unlock;
 pub(crate) mod gate;

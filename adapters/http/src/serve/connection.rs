@@ -82,7 +82,7 @@ struct Connection {
     from: SocketAddr,
     backlog: Backlog,
     open: OpenRequests,
-    /// The requests of HTTP/1 that wait for a lock, or hold one with `ttl=connection`.
+    /// The requests of HTTP/1 that wait for a lock, or hold one with `ttl=connection`, or are attached to one.
     waits: RequestCounter,
     /// The open answers to `ttl=connection`, also forwarded ones.
     http2_locks: RequestCounter,
@@ -108,7 +108,7 @@ impl Connection {
         let source = Source::new(self.caller.clone(), Some(self.from.ip()))
             // With HTTP/2 hyper always continues to read.
             .with_wait_counter((!is_http2).then(|| self.waits.clone()))
-            .with_close_monitor(self.close_monitor.clone())
+            .with_close_monitor(self.close_monitor.clone(), self.from.port())
             .with_list_permit(permit.clone())
             .with_upstreams(self.upstreams.clone())
             .with_delayed_arrival(self.socket.delayed_arrival())

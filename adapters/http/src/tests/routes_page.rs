@@ -279,8 +279,9 @@ fn the_page_of_routes_is_up_to_date() {
 
 #[test]
 fn every_route_has_its_example() {
-    // These do not answer with JSON, or need a second group of servers or the certificate of `--root`.
+    // These do not answer with JSON, stay open, or need a second group of servers or the certificate of `--root`.
     let exempt = [
+        "attachLock",
         "copyHistory",
         "rotateTokenKey",
         "saveSnapshot",

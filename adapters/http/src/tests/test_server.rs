@@ -229,6 +229,7 @@ impl World {
         };
         let genesis = config.shared().encode();
         let (publisher, published) = config_channel(config);
+        publisher.set_stored_level(published.max_level());
         published.set_key_signer(Secrets::new([7; 32]).key_signer());
         let host = Host::new(node, MemoryLog::default(), NoIo, inbox, options);
         let store = Store::open(
@@ -271,6 +272,7 @@ impl World {
             wait_margin,
             liveness: LivenessProbe::new(wait_margin),
             connections_max: 100,
+            attachments: tenure_rt::connection_limit::ConnectionLimit::for_one_protocol(2),
             groups: crate::client::groups::GroupNetwork::new(Dialer::PLAIN, drop),
         };
         Self {

@@ -3,7 +3,7 @@
 use crate::transport::disconnect::{CountGuard, RequestCounter};
 use crate::transport::list_request_limit::ListPermit;
 use crate::transport::upstream::Upstreams;
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use tenure_core::base::time::HostTime;
 use tenure_core::config::Principal;
 use tenure_rt::backlog::{Backlog, Charge};
@@ -15,6 +15,7 @@ use tenure_rt::tls::{AuthenticatedUser, ForwardedClient, PeerIdentity};
 pub(crate) struct Source {
     identity: Option<PeerIdentity>,
     address: Option<IpAddr>,
+    port: Option<u16>,
     waiting: Option<RequestCounter>,
     list_permit: Option<ListPermit>,
     upstreams: Option<Upstreams>,
@@ -77,11 +78,11 @@ impl Source {
         }
     }
 
-    /// The same for a connection that tells how it has ended.
-    pub(crate) fn with_close_monitor(self, monitor: CloseMonitor) -> Self {
-        let close_monitor = Some(monitor);
+    /// The same for a connection that tells how it has ended, and whose peer has this port.
+    pub(crate) fn with_close_monitor(self, monitor: CloseMonitor, port: u16) -> Self {
         Self {
-            close_monitor,
+            close_monitor: Some(monitor),
+            port: Some(port),
             ..self
         }
     }
@@ -100,6 +101,18 @@ impl Source {
     pub(crate) fn has_client_hung_up(&self) -> bool {
         let monitor = self.close_monitor.as_ref();
         !self.is_forwarded && monitor.is_some_and(CloseMonitor::has_client_hung_up)
+    }
+
+    /// Whether the other end has closed the whole connection, without a reset.
+    pub(crate) fn is_closed_by_peer(&self) -> bool {
+        self.close_monitor
+            .as_ref()
+            .is_some_and(CloseMonitor::is_closed_by_client)
+    }
+
+    /// `None` for a forwarded request.
+    pub(crate) fn peer_address(&self) -> Option<SocketAddr> {
+        (!self.is_forwarded).then_some(SocketAddr::new(self.address?, self.port?))
     }
 
     pub(crate) fn upstreams(&self) -> Upstreams {

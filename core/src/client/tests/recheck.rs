@@ -40,6 +40,7 @@ fn held_for(remaining_ms: Option<u64>) -> Reply {
 
 fn verdict(held: Option<HolderView>) -> Reply {
     Reply::Verdict {
+        lock_delay_ms: 0,
         verdict: Verdict {
             key: path(),
             fence: FENCE,

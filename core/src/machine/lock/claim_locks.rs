@@ -76,6 +76,13 @@ impl Machine {
         }
     }
 
+    /// Zero if there is no such grant.
+    pub(crate) fn lock_delay_ms(&self, zone: ZoneId, fence: Fence) -> u64 {
+        self.grants
+            .get(zone, &fence)
+            .map_or(0, |grant| grant.delay_ms.into())
+    }
+
     /// Whether it may come yet, by an entry that is not applied here.
     pub(crate) fn can_claim_appear_later(&self, zone: ZoneId, found: ClaimRef) -> bool {
         match found {

@@ -267,6 +267,7 @@ impl Node {
         }
         Reply::Verdict {
             verdict,
+            lock_delay_ms: self.machine.lock_delay_ms(zone, fence),
             slot: self.machine.applied(),
             stamp,
         }

@@ -14,11 +14,10 @@ use bytes::Bytes;
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::client::lease_validity;
-use tenure_core::node::input::{ClientRequest, Proof, Watch, WatchTarget};
+use tenure_core::node::input::{ClientRequest, ExitTerms, Proof, Watch, WatchTarget};
 use tenure_core::node::output::{Failure, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Acquire, RetryIdentity};
-use tenure_core::protocol::key::KeyKind;
 use tenure_core::query::{Claim, EventId, EventQuery, LockEvent, LockEventKind, Scope};
 use tenure_core::wire::codes;
 use tenure_rt::sync::mpsc;
@@ -185,14 +184,8 @@ impl ConnectionLock {
             () = self.renew_until_lost(valid_until, heartbeat, &lines) => return,
         }
         if matches!(heartbeat, Heartbeat::EmptyLines) && self.context.has_client_hung_up() {
-            let proof = self.proof.clone();
-            self.end_by(match proof.key.kind() {
-                // The item may be what killed its worker.
-                KeyKind::Channel => {
-                    ClientRequest::fail_attempt(proof, None, "the worker's connection ended".into())
-                }
-                _ => release_all_request(proof),
-            });
+            let request = ClientRequest::for_holder_exit(self.proof.clone(), ExitTerms::default());
+            request.into_iter().for_each(|request| self.end_by(request));
         }
     }
 

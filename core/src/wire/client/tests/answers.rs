@@ -106,10 +106,10 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
         ("servers", "servers", Reply::Servers { nodes, leader: Some(NodeId::new(2)), applied: slot, digest: 0xfeed }),
         ("lock_stale", "query_stale", Reply::Lock { view: lock(), slot, stamp }),
         ("locks_stale", "list_stale", Reply::Locks { page: Page { locks: vec![lock()], more: true }, slot, stamp }),
-        ("verified", "verify_proof", Reply::Verdict { verdict: held(), slot, stamp }),
-        ("verified_other", "verify", Reply::Verdict { verdict: Verdict { held: None, ..held() }, slot, stamp }),
-        ("verified_none", "verify", Reply::Verdict { verdict: Verdict { held: None, highest: None, ..held() }, slot, stamp }),
-        ("verified_stale", "verify_stale", Reply::Verdict { verdict: held(), slot, stamp }),
+        ("verified", "verify_proof", Reply::Verdict { lock_delay_ms: 0, verdict: held(), slot, stamp }),
+        ("verified_other", "verify", Reply::Verdict { lock_delay_ms: 0, verdict: Verdict { held: None, ..held() }, slot, stamp }),
+        ("verified_none", "verify", Reply::Verdict { lock_delay_ms: 0, verdict: Verdict { held: None, highest: None, ..held() }, slot, stamp }),
+        ("verified_stale", "verify_stale", Reply::Verdict { lock_delay_ms: 0, verdict: held(), slot, stamp }),
     ]
 }
 
@@ -297,6 +297,7 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
             verdict,
             slot,
             stamp,
+            ..
         } => ServerMessage::Verdict(at(slot, stamp), verdict),
         Reply::Locks { page, slot, stamp } => ServerMessage::Locks(at(slot, stamp), page),
         Reply::Limits { page, slot, stamp } => {
