@@ -169,6 +169,17 @@ def configure_nginx(file: Path, site: str) -> list[str]:
     return [path_of("nginx"), "-e", "stderr", "-c", str(file), "-g", in_one_process]
 
 
+async def tcp_balancer(s: Scene) -> Daemon:
+    """HAProxy, which passes on each connection to the HTTP port of the first server."""
+    port = single_free_port()
+    lines = ["listen tenure", "mode tcp", f"bind 127.0.0.1:{port}"]
+    lines += [f"server only {s.cluster.addresses[0]}"]
+    command = configure_haproxy(s.folder() / "haproxy.cfg", "\n    ".join(lines) + "\n")
+    daemon = Daemon(s, command, port)
+    await daemon.start()
+    return daemon
+
+
 async def haproxy(s: Scene, as_in_manual: bool, certificate: Certificate | None = None) -> Proxy:
     """Unless `as_in_manual`, it has no option of its own, and serves below a prefix."""
     setup = await _Setup.make(s, certificate)

@@ -89,8 +89,12 @@ class Driver:
             if not answer.done():
                 answer.set_result({"error": "exit", "detail": detail})
 
+    @property
+    def has_ended(self) -> bool:
+        return self._reading.done()
+
     def send(self, op: str, **fields: object) -> "Call":
-        assert not self._reading.done(), "the driver has ended"
+        assert not self.has_ended, "the driver has ended"
         id = next(self._ids)
         self._open[id] = asyncio.get_running_loop().create_future()
         self.program.input.write(json.dumps({"id": id, "op": op, **fields}).encode() + b"\n")

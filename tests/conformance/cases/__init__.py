@@ -22,6 +22,7 @@ from . import (
     queues,
     quickest,
     readmes,
+    release_on_exit,
     security,
     settings,
     shutdown,
@@ -38,3 +39,4 @@ __all__ += ["claims", "groups", "handover", "leases", "locks", "members", "queue
 __all__ += ["behind_proxies", "retries", "security", "settings", "shutdown", "waits"]
 __all__ += ["bookings", "bursts", "forward_proxies", "one_url", "quickest", "withdrawals", "zones"]
 __all__ += ["client_certificates", "commands", "trust", "tunnel_outages", "tunnel_refusals"]
+__all__ += ["release_on_exit"]

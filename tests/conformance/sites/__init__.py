@@ -12,7 +12,7 @@ from pathlib import Path
 
 from program import Program
 
-from . import failover, firewall, proxied_failover, scenarios
+from . import attachments, failover, firewall, proxied_failover, scenarios
 from .holders import COMMAND_LINE, NATIVE_CLIENTS
 from .site import Site
 
@@ -30,6 +30,8 @@ _OTHERS: list[Scenario] = [
     firewall.one_open_port_is_enough,
     firewall.port_443_is_an_ingress_or_a_native_port,
 ]
+# These would prolong each run.
+_LENGTHY: list[Scenario] = [attachments.release_on_exit_outlasts_a_cut]
 _DIRECT_CELLS: dict[str, Scenario] = {
     f"{row.__name__}::{fault.__name__}": partial(failover.cell, row, fault)
     for row in failover.ROWS
@@ -50,7 +52,8 @@ _SAMPLE = [
     "haproxy::paused::leader",
     "tcp_balancer::cut_off::leader",
 ]
-SCENARIOS = {scenario.__name__: scenario for scenario in _OTHERS} | _DIRECT_CELLS | _PROXIED_CELLS
+SCENARIOS = {scenario.__name__: scenario for scenario in _LENGTHY + _OTHERS}
+SCENARIOS |= _DIRECT_CELLS | _PROXIED_CELLS
 
 
 def chosen() -> list[str]:
@@ -58,6 +61,8 @@ def chosen() -> list[str]:
     if os.environ.get("FULL"):
         return list(SCENARIOS)
     names = [scenario.__name__ for scenario in _OTHERS] + _SAMPLE
+    if os.environ.get("CROWDS") or os.environ.get("ONLY"):
+        names = [scenario.__name__ for scenario in _LENGTHY] + names
     if os.environ.get("CROWDS"):
         names += [name for name in _PROXIED_CELLS if name not in _SAMPLE]
     return names
@@ -69,8 +74,9 @@ def needs_of(scenario: str) -> list[str]:
 
 
 def clients_of(scenario: str, clients: list[str]) -> list[str]:
-    """Only native clients use the native port, or a tunnel that hides their key from any proxy."""
+    """Only native clients use the native port or a tunnel, and only the others attach locks."""
     if SCENARIOS[scenario] in (
+        attachments.release_on_exit_outlasts_a_cut,
         scenarios.a_key_from_a_file_goes_only_to_its_cluster,
         firewall.port_443_is_an_ingress_or_a_native_port,
     ):

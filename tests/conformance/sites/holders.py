@@ -46,14 +46,19 @@ class Library:
     ) -> "Library":
         return cls(Driver(client, await machine.start(*client.driver, variables=variables)))
 
-    async def lock(self, name: str, ttl_ms: int = DEFAULT_TTL_MS) -> int:
+    async def lock(self, name: str, ttl_ms: int = DEFAULT_TTL_MS, **options: object) -> int:
         client = await self._driver.send("connect")
-        claim = self._driver.send("lock", client=client.id, name=name, ttl_ms=ttl_ms, wait_ms=0)
+        claim = self._driver.send(
+            "lock", client=client.id, name=name, ttl_ms=ttl_ms, wait_ms=0, **options
+        )
         self._lock = await claim
         return claim.fence
 
     async def is_held(self) -> bool:
         return await self._lock.is_held()
+
+    async def is_attached(self) -> bool:
+        return bool((await self._lock.then("is_attached")).ok["attached"])
 
     async def renew(self) -> None:
         await self._lock.then("renew")

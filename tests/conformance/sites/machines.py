@@ -88,6 +88,9 @@ class Machine:
     async def unplug(self) -> None:
         await _shell(f"ip link set port{self.number} nomaster")
 
+    async def plug_in(self) -> None:
+        await _shell(f"ip link set port{self.number} master switch")
+
     async def drop_packets_to(self, *others: "Machine") -> None:
         how = f"dev eth0 lladdr {UNUSED_MAC} nud permanent"
         await self._ip(*(f"neigh replace {other.address} {how}" for other in others))
