@@ -105,6 +105,16 @@ public final class Client implements AutoCloseable {
         return new DistributedLock(this, holds, name, options);
     }
 
+    /** Returns the holders of a lock, and how many claims wait for it. */
+    public LockState inspect(String name) throws InterruptedException {
+        return watch(name).next();
+    }
+
+    /** Returns a watcher of a lock's state. It sends no request. */
+    public LockWatcher watch(String name) {
+        return new LockWatcher(services, name);
+    }
+
     /** Asks whether the grant with this fencing token holds a lock. It may end while the answer is on its way. */
     public boolean verify(String name, long fence) throws InterruptedException {
         return services.verify(name, Map.of("fence", fence)).isTrue("held");
