@@ -3,8 +3,10 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;
 import java.io.BufferedReader;
+import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
+import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.HashMap;
@@ -98,6 +100,7 @@ public final class Driver {
                 Thread.sleep(request.number("block_ms"));
                 yield Map.of("at", monotonic(), "held", locks.get(request.number("handle")).isHeld());
             }
+            case "is_attached" -> Map.of("attached", locks.get(request.number("handle")).isAttached());
             case "push" -> {
                 PushOptions options = new PushOptions().channel(Options.pairs(request.text("channel")));
                 yield Map.of("item", client.push(request.text("queue"), request.text("data"), options));
@@ -149,7 +152,23 @@ public final class Driver {
             case "set_limit" -> client.setLimit(name, request.text("group"), (int) request.number("max"));
             case "remove_limit" -> client.removeLimit(name);
             case "observe" -> new Thread(() -> observe(request.number("id"), client.observe(name))).start();
+            case "collect_garbage" -> collectGarbage();
+            case "run_child" -> runChild();
             default -> throw new IllegalArgumentException("there is no operation " + request.text("op"));
+        }
+    }
+
+    @SuppressWarnings("removal") // in Java 17, an SSLSocket has a finalizer
+    private static void collectGarbage() {
+        System.gc();
+        System.runFinalization();
+    }
+
+    private static void runChild() throws InterruptedException {
+        try {
+            new ProcessBuilder("true").start().waitFor();
+        } catch (IOException failure) {
+            throw new UncheckedIOException(failure);
         }
     }
 

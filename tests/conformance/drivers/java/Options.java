@@ -61,6 +61,7 @@ final class Options {
             case "timeout_ms" -> options.timeout(Duration.ofMillis(number));
             case "at_least_ms" -> options.atLeast(Duration.ofMillis(number));
             case "renew" -> request.isTrue(key) ? options : options.withoutRenewal();
+            case "release_on_exit" -> request.isTrue(key) ? options.releaseOnExit() : options;
             case "shared" -> request.isTrue(key) ? options.mode(Mode.SHARED) : options;
             case "mode" -> options.mode(mode(request.text(key)));
             case "permits" -> options.permits(number);

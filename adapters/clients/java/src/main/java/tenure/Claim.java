@@ -124,6 +124,9 @@ final class Claim {
         if (terms.atLeast() > 0 || !options.modes().isEmpty()) {
             throw new IllegalArgumentException("a booking takes neither atLeast nor modeOf: leave them out");
         }
+        if (options.releasesOnExit()) {
+            throw new IllegalArgumentException("a booking outlasts its process: leave out releaseOnExit");
+        }
         long maxWait = options.get(LockOptions.Timing.WAIT, FOREVER);
         if (maxWait != FOREVER) {
             body.put("wait", Time.format(maxWait));
@@ -207,7 +210,11 @@ final class Claim {
             if (lease.needsRenewalFirst(wait > 0)) {
                 lease.renew(bounded(lease.renewalRequest()));
             }
-            return lease.start();
+            lease.start();
+            if (options.releasesOnExit()) {
+                lease.attach(deadline - VERDICT_TIME);
+            }
+            return lease;
         } catch (InterruptedException | RuntimeException failure) {
             boolean isRefused = grant == null
                 && failure instanceof TenureException it && !it.hasCode("unavailable", "closed", "unsupported");

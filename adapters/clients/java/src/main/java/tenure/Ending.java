@@ -159,10 +159,9 @@ final class Ending {
     }
 
     private Request newRequest(Verb verb, String reason) {
-        long atLeast = lease.terms().atLeast();
         return switch (verb) {
             case RELEASE -> lease.request(Request.Kind.RELEASE, "DELETE", "")
-                .withBody(atLeast > 0 ? Map.of("at_least", Time.format(atLeast)) : Map.of());
+                .withBody(lease.terms().minimumTimeField());
             case DONE -> lease.request(Request.Kind.CHANGE, "POST", ":done");
             case FAIL -> lease.request(Request.Kind.CHANGE, "POST", ":fail")
                 .withBody(reason.isBlank() ? Map.of() : Map.of("reason", shorten(reason)));

@@ -41,6 +41,11 @@ public class HeldLock implements AutoCloseable {
         return lease.state() == Lease.State.HELD;
     }
 
+    /** Returns whether a server would at present notice the end of this process: {@link LockOptions#releaseOnExit}. */
+    public boolean isAttached() {
+        return lease.isAttached();
+    }
+
     /**
      * Does nothing while the lock is held. Call it between the steps of the work.
      *

@@ -15,12 +15,14 @@ import tenure.errors.UnavailableException;
 import tenure.internal.base.Json;
 import tenure.internal.base.Time;
 import tenure.internal.cluster.Answer;
+import tenure.internal.cluster.Attachment;
 import tenure.internal.cluster.Request;
 
 /** Renews one grant, and decides how long the program may rely on it. */
 final class Lease {
     /** The most time that the work gets to stop before a lease ends. */
     private static final long MAX_MARGIN = 4 * SECOND;
+    private static final long ATTACHMENT_WAIT = 2 * SECOND;
 
     private final Services services;
     private final Json grant;
@@ -42,6 +44,7 @@ final class Lease {
     private Future<?> timer;
     private Future<?> renewal;
     private WeakReference<HeldLock> handle;
+    private Attachment attachment;
 
     enum State {
         HELD,
@@ -55,6 +58,10 @@ final class Lease {
     record Terms(long ttl, boolean renews, long atLeast, boolean mayHaveLockDelay) {
         boolean isStatic() {
             return ttl == FOREVER;
+        }
+
+        Map<String, String> minimumTimeField() {
+            return atLeast > 0 ? Map.of("at_least", Time.format(atLeast)) : Map.of();
         }
     }
 
@@ -138,6 +145,25 @@ final class Lease {
         }
         check();
         return this;
+    }
+
+    /** Lets the grant end with this process. The wait for that must not use up a lease that is not renewed. */
+    void attach(long deadline) {
+        long wait = terms.renews() ? ATTACHMENT_WAIT : Math.min(ATTACHMENT_WAIT, margin());
+        Attachment started;
+        synchronized (this) {
+            if (state() != State.HELD) {
+                return;
+            }
+            started = services.transport()
+                .attach(request(Request.Kind.READ, "POST", ":attach").withBody(terms.minimumTimeField()));
+            attachment = started;
+        }
+        started.awaitFirstResult(Math.min(Time.now() + wait, deadline));
+    }
+
+    synchronized boolean isAttached() {
+        return state() == State.HELD && attachment != null && attachment.isOpen();
     }
 
     /** Reads the clock, since a timer may be overdue. */
@@ -310,6 +336,9 @@ final class Lease {
         state = next;
         cancel(timer, false);
         cancel(renewal, true);
+        if (attachment != null) {
+            attachment.close();
+        }
         services.leases().remove(this);
     }
 

@@ -25,21 +25,24 @@ public final class LockOptions {
     private final Map<String, Mode> modes;
     private final Map<Timing, Long> timings;
     private final boolean renews;
+    private final boolean releasesOnExit;
 
     /** The durations that the client itself acts on. */
     enum Timing { TTL, WAIT, TIMEOUT, AT_LEAST }
 
     /** Creates the defaults: an exclusive lock with a ttl of 30 s, which is renewed, and a wait without a limit. */
     public LockOptions() {
-        this(Map.of(), Map.of(), Map.of(Timing.TTL, 30 * SECOND), true);
+        this(Map.of(), Map.of(), Map.of(Timing.TTL, 30 * SECOND), true, false);
     }
 
     private LockOptions(
-            Map<String, Object> fields, Map<String, Mode> modes, Map<Timing, Long> timings, boolean renews) {
+            Map<String, Object> fields, Map<String, Mode> modes, Map<Timing, Long> timings,
+            boolean renews, boolean releasesOnExit) {
         this.fields = fields;
         this.modes = modes;
         this.timings = timings;
         this.renews = renews;
+        this.releasesOnExit = releasesOnExit;
     }
 
     /** Sets how long the lock lasts after its last renewal, and so after a crash: from 500 ms to 30 days. */
@@ -61,7 +64,16 @@ public final class LockOptions {
 
     /** Lets the lock end after its ttl, unless the program calls {@link HeldLock#renew()}. */
     public LockOptions withoutRenewal() {
-        return new LockOptions(fields, modes, timings, false);
+        return new LockOptions(fields, modes, timings, false, releasesOnExit);
+    }
+
+    /**
+     * Frees the lock as soon as this process ends, even by a crash. Leave it off if a subprocess may go on working.
+     * It takes a thread and a direct connection to a server. Behind a proxy or NAT, and with an older server, the lock
+     * is a plain lease, and the client warns once. {@link HeldLock#isAttached} tells which applies.
+     */
+    public LockOptions releaseOnExit() {
+        return new LockOptions(fields, modes, timings, renews, true);
     }
 
     /** Limits the time in the queue. With zero or less, the claim tries once. */
@@ -97,7 +109,7 @@ public final class LockOptions {
 
     /** Sets the mode of one of the claim's locks. */
     public LockOptions modeOf(String name, Mode mode) {
-        return new LockOptions(fields, plus(modes, name, mode), timings, renews);
+        return new LockOptions(fields, plus(modes, name, mode), timings, renews, releasesOnExit);
     }
 
     /** Makes the lock a semaphore. All its holders must name the same capacity. */
@@ -147,7 +159,7 @@ public final class LockOptions {
             throw new IllegalArgumentException(
                 "the client controls the field " + key + ": use ttl, maxWait or lockAll");
         }
-        return new LockOptions(plus(fields, key, value), modes, timings, renews);
+        return new LockOptions(plus(fields, key, value), modes, timings, renews, releasesOnExit);
     }
 
     long get(Timing timing, long ifAbsent) {
@@ -163,7 +175,7 @@ public final class LockOptions {
         Map<String, Object> changed = new HashMap<>(fields);
         changed.put("any", fields.getOrDefault("pick", fields.getOrDefault("any", "first")));
         changed.remove("pick");
-        return new LockOptions(Map.copyOf(changed), modes, timings, renews);
+        return new LockOptions(Map.copyOf(changed), modes, timings, renews, releasesOnExit);
     }
 
     Map<String, Object> fields() {
@@ -172,6 +184,10 @@ public final class LockOptions {
 
     Map<String, Mode> modes() {
         return modes;
+    }
+
+    boolean releasesOnExit() {
+        return releasesOnExit;
     }
 
     Lease.Terms terms() {
@@ -186,7 +202,7 @@ public final class LockOptions {
     }
 
     private LockOptions with(Timing timing, long duration) {
-        return new LockOptions(fields, modes, plus(timings, timing, duration), renews);
+        return new LockOptions(fields, modes, plus(timings, timing, duration), renews, releasesOnExit);
     }
 
     static <K, V> Map<K, V> plus(Map<K, V> map, K key, V value) {

@@ -110,7 +110,7 @@ class AddressesTest extends ServerFixture {
         assertEquals(1, gate.requests().lines().filter(line -> line.startsWith("CONNECT")).count());
     }
 
-    private static KeyStore selfSigned(Path folder, String names) throws Exception {
+    static KeyStore selfSigned(Path folder, String names) throws Exception {
         Path file = folder.resolve(UUID.randomUUID() + ".p12");
         Process keytool = new ProcessBuilder(
             Path.of(System.getProperty("java.home"), "bin", "keytool").toString(), "-genkeypair", "-keyalg", "EC",
@@ -120,13 +120,20 @@ class AddressesTest extends ServerFixture {
         return KeyStore.getInstance(file.toFile(), PASSWORD);
     }
 
-    private TlsProxy tlsProxy(KeyStore store) throws Exception {
+    static SSLContext serverContext(KeyStore store) throws Exception {
         KeyManagerFactory keys = KeyManagerFactory.getInstance(KeyManagerFactory.getDefaultAlgorithm());
         keys.init(store, PASSWORD);
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(keys.getKeyManagers(), null, null);
+        return context;
+    }
+
+    static String pem(KeyStore store) throws Exception {
         String encoded = Base64.getMimeEncoder().encodeToString(store.getCertificate("mykey").getEncoded());
-        return new TlsProxy(closeLater(new Relay(context.getServerSocketFactory(), port())),
-            "-----BEGIN CERTIFICATE-----\n" + encoded + "\n-----END CERTIFICATE-----\n");
+        return "-----BEGIN CERTIFICATE-----\n" + encoded + "\n-----END CERTIFICATE-----\n";
+    }
+
+    private TlsProxy tlsProxy(KeyStore store) throws Exception {
+        return new TlsProxy(closeLater(new Relay(serverContext(store).getServerSocketFactory(), port())), pem(store));
     }
 }

@@ -99,7 +99,7 @@ final class Call {
             isOlderForm = outcome.kind() == Outcome.Kind.OLDER_SERVER;
             if (!isDecidedByPrevious()) {
                 setCurrentAside(outcome);
-                server = outcome.staysAtServer() ? resolved(server) : nextAfterFailure(server, outcome);
+                server = outcome.staysAtServer() ? server.resolved() : nextAfterFailure(server, outcome);
             }
         }
         return previous.stream().filter(Attempt::isDecisive).findFirst().orElseThrow();
@@ -145,10 +145,6 @@ final class Call {
         String name = server.host().proxy().isPresent() ? "the proxy's host name" : "the host name";
         String failure = lookup.isDone() ? name + " is unknown" : "the name server does not answer";
         return server.host().isResolved() ? Outcome.REPEAT : Outcome.failure(Outcome.Kind.OTHER_FAILURE, failure);
-    }
-
-    private static Server resolved(Server server) {
-        return server.isResolved() ? server : server.host().servers().get(0);
     }
 
     private Outcome attempt(Server server, long index, boolean isOlderForm) throws InterruptedException {

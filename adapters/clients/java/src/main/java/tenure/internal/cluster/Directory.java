@@ -67,6 +67,12 @@ final class Directory {
         return request.isAbsolute() ? members.current() : owner.current().or(members::current);
     }
 
+    /** All known servers, beginning with the one that gets this request first. */
+    List<Server> all(Request request) {
+        return Stream.of(learned(request).stream().toList(), configured(), owner.servers(), members.servers())
+            .flatMap(List::stream).distinct().toList();
+    }
+
     boolean hasSeveralServers() {
         return hosts.size() > 1 || hosts.get(0).servers().size() > 1 || !owner.isEmpty() || !members.isEmpty();
     }

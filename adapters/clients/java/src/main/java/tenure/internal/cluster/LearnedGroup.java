@@ -47,6 +47,11 @@ final class LearnedGroup {
         return Optional.ofNullable(current);
     }
 
+    /** Also those that have passed no check. */
+    List<Server> servers() {
+        return hosts.stream().flatMap(host -> host.servers().stream()).toList();
+    }
+
     boolean isEmpty() {
         return hosts.isEmpty();
     }

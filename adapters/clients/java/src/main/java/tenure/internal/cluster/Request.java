@@ -231,6 +231,10 @@ public final class Request {
         return target;
     }
 
+    Map<String, ?> body() {
+        return body;
+    }
+
     long created() {
         return created;
     }

@@ -39,6 +39,11 @@ final class Server {
         return ip != null;
     }
 
+    /** Itself, or what a lookup has since found in its place. */
+    Server resolved() {
+        return isResolved() ? this : host.servers().get(0);
+    }
+
     /** Whether it comes from an answer, and not from the settings. */
     boolean isLearned() {
         return !host.group().isEmpty();

@@ -7,6 +7,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import tenure.internal.base.Log;
@@ -25,6 +26,8 @@ public final class Transport {
     private final Zone zone;
     private final long patience;
     private final Set<Call> calls = ConcurrentHashMap.newKeySet();
+    private final Set<Attachment> attachments = ConcurrentHashMap.newKeySet();
+    private final AtomicBoolean hasWarnedOfPlainLease = new AtomicBoolean();
     private final Turns turns = new Turns();
     private final Turns renewalTurns = new Turns();
     /** The Lock-Index of the last answer. */
@@ -66,6 +69,24 @@ public final class Transport {
         } catch (InterruptedException impossible) {
             throw new AssertionError(impossible);
         }
+    }
+
+    /** Keeps an attach request open in the background, until the attachment or this transport is closed. */
+    public Attachment attach(Request request) {
+        Attachment attachment = new Attachment(this, request);
+        attachments.add(attachment);
+        if (isClosed) {
+            attachment.close();
+        }
+        context.threads().start(() -> {
+            try {
+                attachment.run();
+            } finally {
+                attachment.close();
+                attachments.remove(attachment);
+            }
+        });
+        return attachment;
     }
 
     /** A release is of no use after the lease, but a slow network gets time for two attempts. */
@@ -123,6 +144,7 @@ public final class Transport {
     public void close() {
         isClosed = true;
         calls.forEach(Call::wake);
+        attachments.forEach(Attachment::close);
         directory.close();
         context.network().close();
     }
@@ -165,6 +187,12 @@ public final class Transport {
                 && nextKeyWarning.compareAndSet(due, Time.now() + TimeUnit.DAYS.toNanos(1))) {
             Instant at = Instant.ofEpochSecond(Instant.now().getEpochSecond() + Long.parseLong(seconds));
             warn.accept("the API key expires at " + at + ": ask an admin for a new or extended key");
+        }
+    }
+
+    void warnOfPlainLease(String causeAndCure) {
+        if (!hasWarnedOfPlainLease.getAndSet(true)) {
+            context.log().warn("releaseOnExit has no effect, so a lock is a plain lease: " + causeAndCure);
         }
     }
 

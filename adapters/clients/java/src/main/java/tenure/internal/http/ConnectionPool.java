@@ -60,10 +60,7 @@ final class ConnectionPool {
         Message message = exchange.message();
         HttpRequest.Builder request =
             route.newRequest().uri(URI.create(baseUrl + message.path())).method(message.method(), exchange);
-        message.headers().forEach(request::header);
-        if (message.sendsKey() && message.key().isPresent() && route.address().mayGetKey()) {
-            request.header("Authorization", "Bearer " + message.key().text());
-        }
+        message.headersFor(route.address()).forEach(request::header);
         return connections.send(request.build(), exchange);
     }
 

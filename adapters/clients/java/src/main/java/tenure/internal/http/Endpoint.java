@@ -13,6 +13,7 @@ import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import tenure.internal.base.Threads;
 import tenure.internal.base.Time;
@@ -76,6 +77,11 @@ public final class Endpoint {
                 pool.retire();
             }
         });
+    }
+
+    /** Only after this endpoint has given a response. The message is made from the socket's own address. */
+    public Response attach(AttachmentSocket socket, Function<String, Message> messageForAddress) throws IOException {
+        return socket.send(working, trust, messageForAddress);
     }
 
     /** Closes the idle connections, and the others after their use. */

@@ -55,12 +55,12 @@ final class Http1 {
         if (method.equals("HEAD") || head.status() == 204 || head.status() == 304) {
             return head;
         }
+        return readRest(head);
+    }
+
+    Response readRest(Response head) throws IOException {
         if (head.header("Transfer-Encoding").equalsIgnoreCase("chunked")) {
-            for (long size = readChunkSize(); size > 0; size = readChunkSize()) {
-                readBody(size);
-                expect(readLine(), "");
-            }
-            readHeaders();
+            readChunks();
         } else if (!head.header("Content-Length").isEmpty()) {
             readBody(Long.parseLong(expect(head.header("Content-Length"), "\\d{1,15}")));
         } else {
@@ -68,6 +68,23 @@ final class Http1 {
             Connections.checkSize(body.size());
         }
         return new Response(head.status(), head.headers(), body.toString(UTF_8));
+    }
+
+    /** Reads the rest of a chunked body. */
+    void readChunks() throws IOException {
+        for (long size = readChunkSize(); size > 0; size = readChunkSize()) {
+            readChunkData(size);
+        }
+        readHeaders();
+    }
+
+    void readChunk() throws IOException {
+        readChunkData(readChunkSize());
+    }
+
+    private void readChunkData(long size) throws IOException {
+        readBody(size);
+        expect(readLine(), "");
     }
 
     private HttpHeaders readHeaders() throws IOException {

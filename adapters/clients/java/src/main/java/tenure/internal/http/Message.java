@@ -1,6 +1,8 @@
 package tenure.internal.http;
 
+import java.util.HashMap;
 import java.util.Map;
+import tenure.internal.settings.Address;
 import tenure.internal.settings.ApiKey;
 
 /**
@@ -14,5 +16,14 @@ public record Message(
         ApiKey key, boolean sendsKey, boolean mayOverflow) {
     public static Message readinessCheck(ApiKey key, boolean sendsKey) {
         return new Message("GET", "/readyz", Map.of(), new byte[0], key, sendsKey, false);
+    }
+
+    /** A copy of the headers, with the API key if this address may get it. */
+    Map<String, String> headersFor(Address address) {
+        Map<String, String> all = new HashMap<>(headers);
+        if (sendsKey && key.isPresent() && address.mayGetKey()) {
+            all.put("Authorization", "Bearer " + key.text());
+        }
+        return all;
     }
 }
