@@ -1,6 +1,8 @@
 """Drives the Python client as README.md describes. The argument is `threads` or `asyncio`."""
 
 import asyncio
+import ctypes
+import gc
 import json
 import os
 import signal
@@ -19,7 +21,7 @@ CLAIMS = ("lock", "take", "campaign", "adopt")
 ENDINGS = ("release", "resign", "done", "fail")
 LOCK_OPTIONS = (
     *("shared", "mode", "any", "permits", "capacity", "limits"),
-    *("renew", "priority", "tolerates", "fields", "owner", "pick"),
+    *("renew", "priority", "tolerates", "fields", "owner", "pick", "release_on_exit"),
 )
 writing = threading.Lock()
 # By the id of the request that made them.
@@ -64,11 +66,11 @@ def claim(ask: Json) -> Any:
     if ask["op"] == "adopt":
         return client.adopt(ask["name"], ask["token"], exclusive=True)
     ttl = f"{ask['ttl_ms']}ms"
+    named = {name: ask[name] for name in LOCK_OPTIONS if name in ask}
     if ask["op"] == "campaign":
-        return client.campaign(ask["name"], ask["value"], ttl=ttl)
+        return client.campaign(ask["name"], ask["value"], ttl=ttl, **named)
     if ask["op"] == "take":
         return client.take(ask["queue"], ttl=ttl, wait=ask["wait_ms"] / 1000)
-    named = {name: ask[name] for name in LOCK_OPTIONS if name in ask}
     if "modes" in ask:
         named["mode"] = ask["modes"]
     if "timeout_ms" in ask:
@@ -357,6 +359,22 @@ async def serve_in_task(ask: Json) -> None:
         refuse(ask["id"], error)
 
 
+def run_child(id: int) -> None:
+    with writing:
+        child = os.fork()
+    if not child:
+        # `sys.exit` would also unwind the event loop, whose selector the parent shares.
+        ctypes.pythonapi.Py_Exit(0)
+
+    def wait() -> None:
+        if status := os.waitpid(child, 0)[1]:
+            refuse(id, ChildProcessError(f"the child ended with the status {status}"))
+        else:
+            say({"id": id, "ok": {}})
+
+    threading.Thread(target=wait, daemon=True).start()
+
+
 def at_once(kind: Callable[..., Any], ask: Json) -> bool:
     """Serves a request that needs no server, and tells whether it was one."""
     if ask["op"] == "connect":
@@ -364,6 +382,13 @@ def at_once(kind: Callable[..., Any], ask: Json) -> bool:
     elif ask["op"] == "cancel":
         cancels.get(ask["request"], lambda: None)()
         say({"id": ask["id"], "ok": {}})
+    elif ask["op"] == "is_attached":
+        say({"id": ask["id"], "ok": {"attached": works[ask["handle"]].lock.attached}})
+    elif ask["op"] == "collect_garbage":
+        gc.collect()
+        say({"id": ask["id"], "ok": {}})
+    elif ask["op"] == "run_child":
+        run_child(ask["id"])
     else:
         return False
     return True

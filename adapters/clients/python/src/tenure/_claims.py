@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from typing import Generic, Literal, TypeVar
 
 from . import _nesting
+from ._attachment import Attachment
 from ._cluster.redirection import redirected
 from ._errors import Deadlock, NotAcquired, TenureError
 from ._frames import Place
@@ -80,6 +81,9 @@ class BaseClaim(Generic[Granted]):
         try:
             if unwritten:
                 yield from lease.write(unwritten, ends)
+            if spec.release_on_exit:
+                lease.attachment = Attachment(lease)
+                yield from lease.attachment.start(ends)
             lock.check()
         except GeneratorExit:
             raise

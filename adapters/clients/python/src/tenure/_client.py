@@ -33,7 +33,8 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
     """The methods that make claims send nothing by themselves.
 
     A claim's `timeout` ends its wait, and a second later also its attempts to reach a server.
-    `fields` are further fields of the claim in the HTTP API.
+    `fields` are further fields of the claim in the HTTP API. With `release_on_exit` the grant ends
+    as soon as this process does, as long as its lock is `attached`.
     """
 
     def __init__(
@@ -99,6 +100,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         reentrant: bool = False,
         owner: str | None = None,
         at_least: Duration = 0,
+        release_on_exit: bool = False,
         fields: Fields | None = None,
     ) -> ForLock:
         """A claim for a lock, or for all locks of a list. It waits without an end, or for `wait`.
@@ -140,7 +142,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             ttl = _raised(ttl, minimum)
         spec = self._spec(route, own, ttl, wait, timeout, fields)
         spec.renew, spec.reentrant, spec.names = renew, reentrant, tuple(modes)
-        spec.at_least = minimum
+        spec.at_least, spec.release_on_exit = minimum, release_on_exit
         spec.modes = modes if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
         if capacity is not None:
             spec.permits, spec.capacity = permits or 0, capacity
@@ -159,6 +161,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         tolerates: Pairs | None = None,
         renew: bool = True,
         owner: str | None = None,
+        release_on_exit: bool = False,
         fields: Fields | None = None,
     ) -> ForLock:
         """A claim for `count` of the locks with these labels, as one grant. `names` tells which."""
@@ -166,7 +169,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         own |= {"any": pick, "labels": _names.pairs("labels", labels), "owner": owner}
         own["count"] = None if count == 1 else count  # servers before 0.4 refuse the field
         spec = self._spec(Route("/locks"), own, ttl, wait, timeout, fields)
-        spec.renew = renew
+        spec.renew, spec.release_on_exit = renew, release_on_exit
         spec.is_exclusive_pool = _SHAPING_FIELDS.isdisjoint(fields or ())
         return self._for_lock(spec)
 
@@ -201,12 +204,13 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         timeout: Duration | None = None,
         priority: int | None = None,
         renew: bool = True,
+        release_on_exit: bool = False,
         fields: Fields | None = None,
     ) -> ForLock:
         """A claim for permits of all limits that apply to `pairs`, such as `{"repo": "web"}`."""
         own = {"limits": _names.pairs("pairs", pairs), "permits": permits, "priority": priority}
         spec = self._spec(Route("/locks"), own, ttl, wait, timeout, fields)
-        spec.renew = renew
+        spec.renew, spec.release_on_exit = renew, release_on_exit
         return self._for_lock(spec)
 
     def take(
@@ -219,6 +223,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         selector: Pairs | None = None,
         order: Literal["oldest", "round-robin", "random", "priority"] | None = None,
         tolerates: Pairs | None = None,
+        release_on_exit: bool = False,
         fields: Fields | None = None,
     ) -> ForItem:
         """A claim for the next item of a queue, of a channel that matches `selector`.
@@ -228,7 +233,9 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         route = Route("/queues/{}:take", queue)
         own = _queueing(None, tolerates)
         own |= {"selector": _names.pairs("selector", selector), "order": order}
-        return self._for_item(self._spec(route, own, seconds("ttl", ttl), wait, timeout, fields))
+        spec = self._spec(route, own, seconds("ttl", ttl), wait, timeout, fields)
+        spec.release_on_exit = release_on_exit
+        return self._for_item(spec)
 
     def campaign(
         self,
@@ -240,6 +247,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         timeout: Duration | None = None,
         priority: int | None = None,
         tolerates: Pairs | None = None,
+        release_on_exit: bool = False,
         fields: Fields | None = None,
     ) -> ForLead:
         """A claim to lead the election `name`. Its grant publishes `value`."""
@@ -247,7 +255,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
         route = lock_route(election)
         own = _queueing(priority, tolerates)
         spec = self._spec(route, own, seconds("ttl", ttl), wait, timeout, fields)
-        spec.names, spec.value = (election,), value
+        spec.names, spec.value, spec.release_on_exit = (election,), value, release_on_exit
         spec.modes = {election: "ex"} if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
         return self._for_lead(spec)
 

@@ -53,6 +53,12 @@ class Held:
         return not lease.loss() and not lease.is_ended and self._entry in self._entries
 
     @property
+    def attached(self) -> bool:
+        """Whether `release_on_exit` is in effect at this moment. If not, it is a plain lease."""
+        attachment = self._lease.attachment
+        return attachment is not None and attachment.is_open and self.held
+
+    @property
     def revoked(self) -> bool:
         """Whether an operator wants the lock back. It is lost when the operator's time ends."""
         return self._lease.revoked

@@ -9,7 +9,7 @@ import math
 import os
 import weakref
 from collections.abc import Callable
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 from ._cluster.messages import FIRST_TIMEOUT, Answer, Request, change
 from ._cluster.retries import ask
@@ -21,6 +21,9 @@ from ._names import lock_name
 from ._schema import GrantBody, RenewedBody
 from ._steps import Sleep, Spawner, Steps, log
 from ._time import millis, now
+
+if TYPE_CHECKING:
+    from ._attachment import Attachment
 
 # The clocks of client and cluster may each be off by 500 parts per million.
 _TRUSTED = 0.999
@@ -63,6 +66,7 @@ class Lease:
         self.may_have_lock_delay = False
         # The minimum time, which its release names.
         self.at_least = 0.0
+        self.attachment: Attachment | None = None
         self.is_ended = False
         # The time at which the timer must look at this lease.
         self.alarm = math.inf
@@ -150,6 +154,8 @@ class Lease:
     def let_expire(self) -> None:
         """Ends the renewals. The holder learns of the loss at its usual time."""
         self._owner = None
+        if self.attachment:
+            self.attachment.stop()
 
     def _set_alarm(self) -> None:
         is_planned = self._owner is not None and not self._is_renewing

@@ -58,6 +58,8 @@ class Servers:
         self.round_trip = 0.0
         # When a server last told the outcome of a request.
         self.served_at = -math.inf
+        # Whether the client has warned that `release_on_exit` has no effect.
+        self.has_plain_leases = False
         self._next_key_warning = -math.inf
         self._turns = weakref.WeakKeyDictionary[Spawner, dict[bool, Turns]]()
 

@@ -165,22 +165,40 @@ def fetch_chain(ip: str, port: int, seconds: float, tunnel: Tunnel | None = None
         raise _failure(error, is_unapplied=True) from None
 
 
+def open_socket(send: Send) -> socket.socket:
+    """A new connection for this request."""
+    url, trust = split(send.url), send.trust
+    context = tls_context(trust) if trust else None
+    name = trust.server_name(url.host) if trust else None
+    tunnel = Tunnel(send.proxy, url) if send.proxy else None
+    try:
+        return _connect(send.ip, url.port, send.timeout, context, name, tunnel)
+    except OSError as error:
+        if is_untrusted(error, trust):
+            raise untrusted(error, trust) from None
+        raise _failure(error, is_unapplied=True) from None
+
+
+def encode(send: Send) -> bytes:
+    """The head and the body of a request."""
+    url = split(send.url)
+    writer = _Writer(url.host, url.port)
+    writer.default_port = 443 if url.is_tls else 80
+    writer.putrequest(send.method, url.path + send.target)
+    for name, value in send.headers.items():
+        writer.putheader(name, value)
+    if send.body or not send.expects_no_body():
+        writer.putheader("Content-Length", str(len(send.body or b"")))
+    writer.endheaders(send.body)
+    return writer.written
+
+
 class _Connection:
     """A socket to one server."""
 
     def __init__(self, send: Send) -> None:
-        self.socket: socket.socket | None = None
-        url = split(send.url)
-        trust = send.trust
-        context = tls_context(trust) if trust else None
-        name = trust.server_name(url.host) if trust else None
-        tunnel = Tunnel(send.proxy, url) if send.proxy else None
-        try:
-            self.socket = _connect(send.ip, url.port, send.timeout, context, name, tunnel)
-        except OSError as error:
-            if is_untrusted(error, trust):
-                raise untrusted(error, trust) from None
-            raise _failure(error, is_unapplied=True) from None
+        self.socket: socket.socket | None = None  # for `__del__`, if connecting fails
+        self.socket = open_socket(send)
         self._timeout = self.answer_timeout = send.timeout
         self.idle_since, self.hub = 0.0, _hub()
 
@@ -276,21 +294,13 @@ class Pool:
 
     def send(self, send: Send) -> Exchange:
         """Connects if necessary, and sends the request."""
-        url = split(send.url)
-        writer = _Writer(url.host, url.port)
-        writer.default_port = 443 if url.is_tls else 80
-        writer.putrequest(send.method, url.path + send.target)
-        for name, value in send.headers.items():
-            writer.putheader(name, value)
-        if send.body or not send.expects_no_body():
-            writer.putheader("Content-Length", str(len(send.body or b"")))
-        writer.endheaders(send.body)
+        request = encode(send)
         idle = deque[_Connection](maxlen=0) if send.bypasses_pool else self._idle(send)
         connection = _reusable(idle, send) or _Connection(send)
         if send.on_connected:
             send.on_connected()
         try:
-            connection.send(writer.written, send.timeout)
+            connection.send(request, send.timeout)
         except OSError as error:
             raise _failure(error) from None
         return Exchange(connection, send.method, idle)
