@@ -42,6 +42,9 @@ func (c *Client) book(ctx context.Context, path string, options []Option) (booki
 	if t.atLeast > 0 {
 		return booking, errors.New("tenure: a booking cannot have a minimum time: leave out AtLeast")
 	}
+	if t.releasesOnExit {
+		return booking, errors.New("tenure: a booking outlives its process: leave out ReleaseOnExit")
+	}
 	if t.wait < forever {
 		t.fields["wait"] = transport.Millis(t.wait)
 	}

@@ -92,5 +92,8 @@ func (c *Client) claimOnce(ctx context.Context, r *transport.Request, t *terms) 
 		return nil, g, err
 	}
 	lock, err := l.start()
+	if err == nil && t.releasesOnExit {
+		lock.attachment = l.attach(ctx)
+	}
 	return lock, g, err
 }

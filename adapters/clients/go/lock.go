@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"tenure.invalid/tenure.git/adapters/clients/go/internal/transport"
 )
 
 // A Lock is held by this program. It is safe for concurrent use.
@@ -12,7 +14,8 @@ import (
 // The client renews it until it is released or the client is closed. If the
 // garbage collector finds a Lock that was not released, the client logs a warning.
 type Lock struct {
-	lease *lease
+	lease      *lease
+	attachment *transport.Attachment // or nil
 
 	turn    chan struct{}    // full while a call ends the lock
 	endings map[verb]*ending // the calls so far; guarded by turn

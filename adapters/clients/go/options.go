@@ -18,6 +18,7 @@ type terms struct {
 	ttl, wait         time.Duration
 	isStatic          bool
 	renews            bool
+	releasesOnExit    bool
 	isSemaphore       bool
 	capacity, permits int // of a semaphore, or 0
 	lockDelay         time.Duration

@@ -53,9 +53,6 @@ func (c *call) send(ctx context.Context, s *server, e exchange, index uint64) (*
 	if err != nil {
 		return nil, invalidRequest{fmt.Errorf("tenure: encoding the request: %w", err)}
 	}
-	if s.isLearned() {
-		e.header.Set("Tenure-Group", s.host.group)
-	}
 	asksForMembers := s.host.list != c.t.owner && strings.HasPrefix(e.path, "/v1/")
 	if asksForMembers {
 		e.header.Set("Tenure-Members", c.t.memberList.Load().Version)

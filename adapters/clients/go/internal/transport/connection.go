@@ -32,10 +32,7 @@ func newPool(s *server, authority string) *http.Transport {
 		s.dials.Add(1)
 		defer s.dials.Add(-1)
 		_, port, _ := net.SplitHostPort(hostPort) // the pool has written it
-		if s.host.Scheme == "http" {
-			return expectHTTP(s.connect(ctx, port))
-		}
-		return expectHTTP(s.host.t.trust.dial(ctx, s, port, authority))
+		return expectHTTP(s.dial(ctx, port, authority))
 	}
 	return &http.Transport{
 		DialContext:         dial,
@@ -44,6 +41,13 @@ func newPool(s *server, authority string) *http.Transport {
 		IdleConnTimeout:     maxIdleTime,
 		DisableCompression:  true,
 	}
+}
+
+func (s *server) dial(ctx context.Context, port, authority string) (net.Conn, error) {
+	if s.host.Scheme == "http" {
+		return s.connect(ctx, port)
+	}
+	return s.host.t.trust.dial(ctx, s, port, authority)
 }
 
 // withoutRepetition returns a context that ends before a pool repeats its request

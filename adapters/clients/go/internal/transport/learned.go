@@ -47,6 +47,16 @@ func (l *learned) server() *server {
 	return l.current
 }
 
+// servers includes those that have passed no check.
+func (l *learned) servers() (all []*server) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, h := range l.hosts {
+		all = append(all, h.servers()...)
+	}
+	return all
+}
+
 func (l *learned) hasHosts() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -152,7 +162,7 @@ func (l *learned) checkHost(h *host) {
 
 func (l *learned) check(s *server) {
 	res, err := s.roundTripWithin(l.t.background, checkTimeout, exchange{method: "GET", path: "/readyz"})
-	if err == nil && (res.status != http.StatusOK || res.header.Get("Tenure-Group") != s.host.group) {
+	if err == nil && !s.isReadyMember(res) {
 		err = errOtherGroup
 	}
 	if err != nil {
@@ -166,6 +176,10 @@ func (l *learned) check(s *server) {
 		l.current = s
 		l.t.noteFound()
 	}
+}
+
+func (s *server) isReadyMember(readyz *response) bool {
+	return readyz.status == http.StatusOK && readyz.header.Get("Tenure-Group") == s.host.group
 }
 
 func (l *learned) noteFailedCheck(s *server, err error) {

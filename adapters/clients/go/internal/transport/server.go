@@ -48,6 +48,7 @@ type exchange struct {
 
 // A response is a whole HTTP response.
 type response struct {
+	port   int
 	status int
 	header http.Header
 	body   []byte
@@ -115,20 +116,15 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *re
 		ctx, cancel = withoutRepetition(ctx)
 		defer cancel()
 	}
-	h := s.host
-	req, err := http.NewRequestWithContext(ctx, e.method, h.Scheme+"://"+h.HostPort(port)+h.Prefix+e.path, bytes.NewReader(e.body))
+	key := s.host.t.apiKey()
+	req, err := s.newRequest(ctx, port, e, key)
 	if err != nil {
-		return nil, invalidRequest{err}
-	}
-	maps.Copy(req.Header, e.header)
-	key := h.t.apiKey()
-	if e.withKey && key != "" && s.mayGetKey() {
-		req.Header.Set("Authorization", "Bearer "+string(key))
+		return nil, err
 	}
 	pool := s.poolFor(key.Authority())
 	defer s.closeIfDone(pool)
 	if res, err = readAll(pool.RoundTrip(req)); err == nil {
-		res.key = key
+		res.key, res.port = key, port
 	}
 	switch {
 	case err == nil && res.status < 500:
@@ -140,6 +136,22 @@ func (s *server) roundTripAt(ctx context.Context, port int, e exchange) (res *re
 		s.httpPort.Store(int64(port))
 	}
 	return res, err
+}
+
+func (s *server) newRequest(ctx context.Context, port int, e exchange, key settings.Key) (*http.Request, error) {
+	h := s.host
+	req, err := http.NewRequestWithContext(ctx, e.method, h.Scheme+"://"+h.HostPort(port)+h.Prefix+e.path, bytes.NewReader(e.body))
+	if err != nil {
+		return nil, invalidRequest{err}
+	}
+	maps.Copy(req.Header, e.header)
+	if s.isLearned() && e.withKey {
+		req.Header.Set("Tenure-Group", h.group)
+	}
+	if e.withKey && key != "" && s.mayGetKey() {
+		req.Header.Set("Authorization", "Bearer "+string(key))
+	}
+	return req, nil
 }
 
 func readAll(res *http.Response, err error) (*response, error) {
