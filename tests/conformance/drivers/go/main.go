@@ -46,6 +46,7 @@ type request struct {
 	Reason               *string
 	Owner, Token         string
 	AtLeast              int64 `json:"at_least_ms"`
+	ReleaseOnExit        bool  `json:"release_on_exit"`
 
 	Queue, Data, Channel, Value, Group string
 	Max                                int

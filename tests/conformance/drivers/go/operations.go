@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os/exec"
 	"regexp"
+	"runtime"
 	"strconv"
 	"time"
 
@@ -40,6 +42,13 @@ func serve(ctx context.Context, r request) (object, error) {
 		time.Sleep(millis(r.Block))
 		at := monotonic()
 		return object{"at": at, "held": h.lock.Err() == nil}, nil
+	case "is_attached":
+		return object{"attached": h.lock.Attached()}, nil
+	case "collect_garbage":
+		collectGarbage()
+		return object{}, nil
+	case "run_child":
+		return object{}, exec.Command("true").Run()
 	case "renew":
 		return object{}, h.lock.Renew(ctx, millis(r.TTL))
 	case "burst":
@@ -82,6 +91,17 @@ func serve(ctx context.Context, r request) (object, error) {
 		return object{}, nil
 	}
 	return nil, fmt.Errorf("there is no operation %q", r.Op)
+}
+
+// collectGarbage waits for finalizers, which run in one goroutine. Their order is
+// unspecified, so only the second round shows that all of the first have run.
+func collectGarbage() {
+	for range 2 {
+		finalized := make(chan struct{})
+		runtime.SetFinalizer(new(handle), func(*handle) { close(finalized) })
+		runtime.GC()
+		<-finalized
+	}
 }
 
 func serveOwned(ctx context.Context, c *tenure.Client, r request) (object, error) {
@@ -207,6 +227,9 @@ func options(r request) []tenure.Option {
 	}
 	if r.Wait != nil {
 		all = append(all, tenure.Wait(millis(*r.Wait)))
+	}
+	if r.ReleaseOnExit {
+		all = append(all, tenure.ReleaseOnExit())
 	}
 	if r.Shared {
 		all = append(all, tenure.Shared())
