@@ -1,7 +1,11 @@
 // Drives the TypeScript client for the conformance suite, by the protocol of ../README.md.
 import assert from "node:assert";
+import { execFile } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setImmediate } from "node:timers/promises";
+import { promisify } from "node:util";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import { Client, LockLost } from "tenure";
 
 /** @import { ClaimOptions, Item, Leader, Leadership, Lock, Mode, OwnedLock } from "tenure" */
@@ -14,7 +18,7 @@ import { Client, LockLost } from "tenure";
  *     & Partial<Record<"api_key" | "ca" | "zone" | "channel" | "tolerates" | "reason" | "labels" | "prefix", string>
  *         & Record<"patience_ms" | "ttl_ms" | "wait_ms" | "timeout_ms" | "block_ms" | "at_least_ms", number>
  *         & Record<"permits" | "capacity" | "priority" | "count", number>
- *         & Record<"shared" | "renew" | "discovery", boolean>
+ *         & Record<"shared" | "renew" | "discovery" | "release_on_exit", boolean>
  *         & Record<"urls" | "endpoints" | "names", string[]>
  *         & { mode: Mode, modes: Mode[], any: "first", pick: "random", fields: Record<string, unknown> }>} Request
  */
@@ -67,11 +71,14 @@ function work(handle, lock) {
  * @param {Request} request
  * @param {(options: ClaimOptions) => Promise<Lock & Partial<Pick<Item, "id" | "data" | "attempt">>>} take
  */
-async function claim({ id, ttl_ms, wait_ms, timeout_ms, renew, tolerates, fields }, take) {
+async function claim(
+    { id, ttl_ms, wait_ms, timeout_ms, renew, tolerates, fields, release_on_exit: releaseOnExit },
+    take,
+) {
     const cancel = new AbortController();
     cancels.set(id, cancel);
     const times = { ttl: ttl_ms, wait: wait_ms, timeout: timeout_ms };
-    const lock = await take({ ...times, renew, tolerates, fields, signal: cancel.signal });
+    const lock = await take({ ...times, renew, tolerates, fields, releaseOnExit, signal: cancel.signal });
     handles.set(id, { lock, stop: work(id, lock) });
     const { name, names, token, data, attempt } = lock;
     return { lock: name, names, fence: String(lock.fence), token, item: lock.id, data, attempt };
@@ -176,6 +183,13 @@ const operations = {
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, block_ms ?? 0);
         return { at: monotonic(), held: find(handles, handle).lock.held };
     },
+    is_attached: ({ handle }) => ({ attached: find(handles, handle).lock.attached }),
+    async collect_garbage() {
+        setFlagsFromString("--expose-gc");
+        runInNewContext("gc")();
+        await setImmediate(); // finalizers run in a later task
+    },
+    run_child: async () => void (await promisify(execFile)(process.execPath, ["-e", ""])),
     release: (request) => stopped(request).release({ confirm: true }),
     done: (request) => /** @type {Item} */ (stopped(request)).done(),
     fail: (request) => /** @type {Item} */ (stopped(request)).fail(request.reason),

@@ -18,6 +18,8 @@ const SHORT_WAIT_MS_MAX = DAY_MS;
 const WITHDRAWAL_MS = 100;
 /** How long after a `timeout` the servers may end the wait. With the withdrawal it stays below a second. */
 const VERDICT_MS = 850;
+/** How long a claim waits for its attachment. */
+const ATTACH_MS = 2000;
 /** A lock with `ttl=connection` looks like a lease with this ttl. Its server renews it within `renewal`. */
 const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 
@@ -26,6 +28,7 @@ export interface Claim extends LeaseTerms {
     fields: AcquireLocksRequest | TakeItemRequest;
     wait: number;
     timeout: number;
+    releaseOnExit: boolean;
     signal: AbortSignal | undefined;
 }
 
@@ -90,7 +93,18 @@ async function claimWithKey(
     // Without renewals too, the time in the queue must not count against the ttl.
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0) await lease.renew({ signal, deadline });
-    return started(lease);
+    return claim.releaseOnExit ? attached(started(lease), claim) : started(lease);
+}
+
+async function attached(lease: Lease, { signal, deadline }: Claim & { deadline: number }): Promise<Lease> {
+    // Without renewals, the wait must leave time for the work.
+    const patience = Math.min(ATTACH_MS, deadline - now(), lease.terms.renews ? Infinity : lease.untilLoss / 2);
+    await within(patience, [lease.attach()], { signals: signal ? [signal] : [] }).catch((reason: unknown) => {
+        lease.stop();
+        throw reason;
+    });
+    lease.throwIfLost();
+    return lease;
 }
 
 function started(lease: Lease): Lease {

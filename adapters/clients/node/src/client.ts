@@ -3,6 +3,7 @@ import { type Booking, book, cancel } from "./bookings.js";
 import { type Verified, acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired, TenureError } from "./errors.js";
 import type { Lease } from "./lease.js";
+import { Link } from "./link.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import type { Mode } from "./modes.js";
 import { type Name, type Pairs, type Value, lockPath, nameText, pairsJson } from "./names.js";
@@ -16,8 +17,7 @@ import { type Holder, type Leader, type LockState, follow, leaderOf, read, state
 import { DAY_MS, type Duration, millis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { directories } from "./net/directory.js";
 import { type Request, newKey } from "./net/request.js";
-import { Transport } from "./net/transport.js";
-import { Withdrawals } from "./withdrawals.js";
+import type { Transport } from "./net/transport.js";
 
 /** The fields of a claim on which the client's leases and retries depend. */
 const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again", "ask_again_ms"];
@@ -38,12 +38,9 @@ export type Work<Held, T> = (held: Held) => T | PromiseLike<T>;
 export class Client implements AsyncDisposable {
     /** The addresses of the servers. */
     readonly urls: readonly string[];
-    readonly #transport: Transport;
-    readonly #withdrawals: Withdrawals;
+    readonly #link: Link;
     readonly #holder: string;
     readonly #scope: string;
-    /** The claims that are under way. */
-    readonly #claims = new Set<Promise<Lease>>();
 
     constructor(options?: ClientOptions);
     /** @internal */
@@ -51,9 +48,8 @@ export class Client implements AsyncDisposable {
     constructor(options: ClientOptions = {}, env: NodeJS.ProcessEnv | null = process.env) {
         const settings = settingsOf(options, env);
         this.urls = settings.urls.map((url) => url.href);
-        this.#transport = new Transport(settings);
-        directories.set(this, this.#transport.directory);
-        this.#withdrawals = new Withdrawals(this.#transport);
+        this.#link = new Link(settings);
+        directories.set(this, this.#link.transport.directory);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
@@ -171,8 +167,9 @@ export class Client implements AsyncDisposable {
     async findOwned(name: Name, owner: string, { signal }: Cancellable = {}): Promise<OwnedLock | null> {
         const path = lockPath(name);
         const request = { method: "POST", path: `${path}:verify`, body: { owner }, signal } as const;
-        const { held, fence } = (await this.#transport.send<Verified>(request)).body;
-        return held ? new OwnedLock(this.#transport, path, owner, fence) : null;
+        const transport = this.#transport;
+        const { held, fence } = (await transport.send<Verified>(request)).body;
+        return held ? new OwnedLock(transport, path, owner, fence) : null;
     }
 
     /** Whether the grant with this fencing token still holds the lock. */
@@ -288,14 +285,15 @@ export class Client implements AsyncDisposable {
      * It does not release them, because their work may still run: `release()` and the end of a block do.
      */
     async close(): Promise<void> {
-        this.#transport.close();
-        await Promise.allSettled(this.#claims);
-        await this.#transport.cleanups.settle();
-        this.#transport.disconnect();
+        await this.#link.close();
     }
 
     async [Symbol.asyncDispose](): Promise<void> {
         await this.close();
+    }
+
+    get #transport(): Transport {
+        return this.#link.current.transport;
     }
 
     #wanted(modes: Modes, { any, permits, capacity, limits, fields }: LockOptions): Wanted | undefined {
@@ -321,7 +319,7 @@ export class Client implements AsyncDisposable {
         minimum: Duration = 0,
     ): Promise<Lease> {
         const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
-        const { lockDelay, fields = {}, signal, ...rest } = others;
+        const { lockDelay, releaseOnExit = false, fields = {}, signal, ...rest } = others;
         const own = OWN_FIELDS.find((name) => name in fields);
         if (own) throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
         const atLeast = millis("atLeast", minimum);
@@ -331,7 +329,8 @@ export class Client implements AsyncDisposable {
         if (atLeast > DAY_MS) throw new TenureError("bad-value", "atLeast must be at most 24 hours");
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
-        const claim = acquire(this.#transport, this.#withdrawals, {
+        const { transport, withdrawals, claims } = this.#link.current;
+        const claim = acquire(transport, withdrawals, {
             path,
             fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: span(delay) }) },
             ttl,
@@ -340,10 +339,11 @@ export class Client implements AsyncDisposable {
             timeout: timeoutMillis("timeout", timeout),
             renews: renew && ttl < Infinity,
             mayHaveDelay: delay > 0 || "lock_delay" in fields || "lock_delay_ms" in fields,
+            releaseOnExit,
             signal,
         });
-        this.#claims.add(claim);
-        return claim.finally(() => this.#claims.delete(claim));
+        claims.add(claim);
+        return claim.finally(() => claims.delete(claim));
     }
 }
 

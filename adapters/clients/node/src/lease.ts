@@ -1,5 +1,6 @@
 // "Renew a lease" of docs/internals/retries.md.
 import { LazyAbort, onAbort } from "./abort.js";
+import { Attachment } from "./attachment.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import type { Log } from "./log.js";
 import { lockPath } from "./names.js";
@@ -56,6 +57,7 @@ export class Lease {
     #isClosed = false;
     #timer: NodeJS.Timeout | undefined;
     #registrations: (() => void)[] = [];
+    #attachment: Attachment | undefined;
 
     /** `sent` is when the client first sent the claim. */
     constructor(transport: Transport, grant: Grant, terms: LeaseTerms, sent: number) {
@@ -86,6 +88,10 @@ export class Lease {
 
     get isRevoked(): boolean {
         return this.#isRevoked;
+    }
+
+    get isAttached(): boolean {
+        return this.#attachment?.isOpen ?? false;
     }
 
     /** It counts as lost only because its client was closed. */
@@ -133,8 +139,15 @@ export class Lease {
         this.#tick();
     }
 
-    /** Ends the renewals. */
+    /** Lets the grant end with this process. Resolves after the first attempt. */
+    attach(): Promise<void> {
+        this.#attachment = new Attachment(this);
+        return this.#attachment.firstAttempt;
+    }
+
+    /** Ends the renewals and the attachment. */
     stop(): void {
+        this.#attachment?.stop();
         clearTimeout(this.#timer);
         for (const unregister of this.#registrations.splice(0)) unregister();
         this.#stopped.abort(() => "stopped");

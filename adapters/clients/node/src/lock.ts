@@ -77,6 +77,11 @@ export class Lock implements AsyncDisposable {
         return !this.#hasLeft && this.#lease.holds();
     }
 
+    /** Whether a server would see the end of this process right now: see `releaseOnExit`. Otherwise it is a plain lease. */
+    get attached(): boolean {
+        return this.held && this.#lease.isAttached;
+    }
+
     /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */
     get revoked(): boolean {
         return this.#lease.isRevoked;

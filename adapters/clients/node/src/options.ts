@@ -20,6 +20,11 @@ export interface ClaimOptions extends Cancellable {
      * `NotAcquired` if they say that the lock is held, and otherwise an `Unavailable`.
      */
     timeout?: Duration;
+    /**
+     * Frees the lock as soon as this process ends, even by SIGKILL, and although its children may work on. It needs
+     * a direct connection to a server. Otherwise the client warns, and the lock is a plain lease: see `attached`.
+     */
+    releaseOnExit?: boolean;
     /** The taints of a lock that the claim accepts, such as `gpu=broken`. */
     tolerates?: string;
     /** Further fields of the claim in the HTTP API, except `ttl`, `wait` and `async`. */

@@ -10,6 +10,7 @@ import { runInThisContext } from "node:vm";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
 import { BLOCKED, tests } from "./isolation.js";
+import { standIns } from "./link.js";
 import type { ClientOptions } from "./settings/settings.js";
 import { clientFile } from "./settings/sources.js";
 
@@ -30,7 +31,7 @@ export interface TestServer extends AsyncDisposable {
     readonly url: string;
     /** Makes a client of this server, which ignores the `TENURE_` variables and client.toml. */
     client(options?: ClientOptions): Client;
-    /** Closes these clients, ends the server, and removes its data. */
+    /** Closes these clients, cancels what others do here, ends the server, and removes its data. */
     stop(): Promise<void>;
 }
 
@@ -51,8 +52,9 @@ export async function startServer({
 }
 
 /**
- * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
- * ignores other variables and files. Every other client without `ignoreIsolation` fails with `forbidden`.
+ * Keeps this thread, and its later workers and children, away from real clusters. Each client without `ignoreIsolation`
+ * then uses the test server that it names, or else the one that was started last, even if the client was made earlier.
+ * There it ignores variables and files. While no test server runs, it fails with `forbidden`.
  */
 export function isolate(): void {
     tests.isIsolated = true;
@@ -159,7 +161,8 @@ class DevServer implements TestServer {
     }
 
     async stop(): Promise<void> {
-        await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+        const users = [...this.#clients.splice(0), ...(standIns.get(this.url)?.values() ?? [])];
+        await Promise.all(users.map((user) => user.close()));
         for (const handle of this.#handles) handle.ref();
         this.#child.kill("SIGKILL");
         await this.#ended;
@@ -168,7 +171,10 @@ class DevServer implements TestServer {
 
     /** Ends the server and removes its data, without waiting. */
     kill(): void {
-        if (running.delete(this)) tests.urls.delete(this.url);
+        if (running.delete(this)) {
+            tests.urls.delete(this.url);
+            standIns.delete(this.url);
+        }
         exportServers();
         this.#child.kill("SIGKILL");
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });

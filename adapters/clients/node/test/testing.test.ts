@@ -88,6 +88,30 @@ test("after `isolate`, only deliberate clients reach the cluster, also in worker
     await eval(probe);
     delete process.env.TENURE_API_KEY;
     console.log(String(spawnSync(process.env.TENURE || "tenure", ["ls"]).stderr));`;
-    const expected = /^forbidden,forbidden,real test,forbidden,real test,forbidden,unauthenticated .*isolated/;
+    const expected = /^forbidden,forbidden,real test,test,real test,test,unauthenticated .*isolated/;
     assert.match(await runProgram(program), expected);
+});
+
+test("after `isolate`, a client that was made earlier uses each test server in turn", async () => {
+    await using cluster = await startServer();
+    const program = `
+    import { isolate, startServer } from "tenure/testing";
+    Object.assign(process.env, { TENURE_URLS: "${cluster.url}", TENURE_API_KEY: "tnr_" + "a".repeat(40) });
+    const client = new tenure.Client({ holder: "app", logger: { warn() {} } });
+    const billing = new tenure.Client({ zone: "billing" });
+    const other = new tenure.Client({ zone: "billing" });
+    isolate();
+    for (let count = 0; count < 2; count += 1) {
+        const server = await startServer();
+        const lock = await client.lock("a", { wait: 0 });
+        console.log((await server.client().locked("a")).holder, await billing.locked("a"), await other.locked("a"));
+        await server.stop();
+        console.log(lock.held, await client.locked("a").catch(({ code }) => code));
+    }
+    await startServer();
+    const lock = await client.lock("a");
+    await client.close();
+    console.log(lock.held, await client.lock("b").catch(({ code }) => code));`;
+    assert.equal(await runProgram(program), "app null null\nfalse forbidden\n".repeat(2) + "false closed\n");
+    assert.equal(await cluster.client().locked("a"), null);
 });

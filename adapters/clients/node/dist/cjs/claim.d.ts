@@ -7,6 +7,7 @@ export interface Claim extends LeaseTerms {
     fields: AcquireLocksRequest | TakeItemRequest;
     wait: number;
     timeout: number;
+    releaseOnExit: boolean;
     signal: AbortSignal | undefined;
 }
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */

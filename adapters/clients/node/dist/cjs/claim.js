@@ -18,6 +18,8 @@ const SHORT_WAIT_MS_MAX = time_js_1.DAY_MS;
 const WITHDRAWAL_MS = 100;
 /** How long after a `timeout` the servers may end the wait. With the withdrawal it stays below a second. */
 const VERDICT_MS = 850;
+/** How long a claim waits for its attachment. */
+const ATTACH_MS = 2000;
 /** A lock with `ttl=connection` looks like a lease with this ttl. Its server renews it within `renewal`. */
 const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 /** Claims until the client has a lease. After a failure no ticket and no grant stays behind. */
@@ -78,7 +80,17 @@ async function claimWithKey(transport, claim, key, until) {
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0)
         await lease.renew({ signal, deadline });
-    return started(lease);
+    return claim.releaseOnExit ? attached(started(lease), claim) : started(lease);
+}
+async function attached(lease, { signal, deadline }) {
+    // Without renewals, the wait must leave time for the work.
+    const patience = Math.min(ATTACH_MS, deadline - (0, time_js_1.now)(), lease.terms.renews ? Infinity : lease.untilLoss / 2);
+    await (0, abort_js_1.within)(patience, [lease.attach()], { signals: signal ? [signal] : [] }).catch((reason) => {
+        lease.stop();
+        throw reason;
+    });
+    lease.throwIfLost();
+    return lease;
 }
 function started(lease) {
     lease.start();

@@ -5,6 +5,7 @@ const blocks_js_1 = require("./blocks.js");
 const bookings_js_1 = require("./bookings.js");
 const claim_js_1 = require("./claim.js");
 const errors_js_1 = require("./errors.js");
+const link_js_1 = require("./link.js");
 const lock_js_1 = require("./lock.js");
 const names_js_1 = require("./names.js");
 const owned_js_1 = require("./owned.js");
@@ -13,8 +14,6 @@ const state_js_1 = require("./state.js");
 const time_js_1 = require("./time.js");
 const directory_js_1 = require("./net/directory.js");
 const request_js_1 = require("./net/request.js");
-const transport_js_1 = require("./net/transport.js");
-const withdrawals_js_1 = require("./withdrawals.js");
 /** The fields of a claim on which the client's leases and retries depend. */
 const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again", "ask_again_ms"];
 /** With these among its `fields`, the client does not know what a claim gets. */
@@ -23,18 +22,14 @@ const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 class Client {
     /** The addresses of the servers. */
     urls;
-    #transport;
-    #withdrawals;
+    #link;
     #holder;
     #scope;
-    /** The claims that are under way. */
-    #claims = new Set();
     constructor(options = {}, env = process.env) {
         const settings = (0, settings_js_1.settingsOf)(options, env);
         this.urls = settings.urls.map((url) => url.href);
-        this.#transport = new transport_js_1.Transport(settings);
-        directory_js_1.directories.set(this, this.#transport.directory);
-        this.#withdrawals = new withdrawals_js_1.Withdrawals(this.#transport);
+        this.#link = new link_js_1.Link(settings);
+        directory_js_1.directories.set(this, this.#link.transport.directory);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
@@ -133,8 +128,9 @@ class Client {
     async findOwned(name, owner, { signal } = {}) {
         const path = (0, names_js_1.lockPath)(name);
         const request = { method: "POST", path: `${path}:verify`, body: { owner }, signal };
-        const { held, fence } = (await this.#transport.send(request)).body;
-        return held ? new owned_js_1.OwnedLock(this.#transport, path, owner, fence) : null;
+        const transport = this.#transport;
+        const { held, fence } = (await transport.send(request)).body;
+        return held ? new owned_js_1.OwnedLock(transport, path, owner, fence) : null;
     }
     /** Whether the grant with this fencing token still holds the lock. */
     async verify(name, fence, { signal, unlessRevoked } = {}) {
@@ -230,13 +226,13 @@ class Client {
      * It does not release them, because their work may still run: `release()` and the end of a block do.
      */
     async close() {
-        this.#transport.close();
-        await Promise.allSettled(this.#claims);
-        await this.#transport.cleanups.settle();
-        this.#transport.disconnect();
+        await this.#link.close();
     }
     async [Symbol.asyncDispose]() {
         await this.close();
+    }
+    get #transport() {
+        return this.#link.current.transport;
     }
     #wanted(modes, { any, permits, capacity, limits, fields }) {
         if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined))
@@ -257,7 +253,7 @@ class Client {
     /** The servers get all other options as they are, and so refuse a misspelt one. */
     async #claim(path, options, minimum = 0) {
         const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
-        const { lockDelay, fields = {}, signal, ...rest } = others;
+        const { lockDelay, releaseOnExit = false, fields = {}, signal, ...rest } = others;
         const own = OWN_FIELDS.find((name) => name in fields);
         if (own)
             throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
@@ -270,7 +266,8 @@ class Client {
             throw new errors_js_1.TenureError("bad-value", "atLeast must be at most 24 hours");
         const delay = lockDelay === undefined ? 0 : (0, time_js_1.millis)("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
-        const claim = (0, claim_js_1.acquire)(this.#transport, this.#withdrawals, {
+        const { transport, withdrawals, claims } = this.#link.current;
+        const claim = (0, claim_js_1.acquire)(transport, withdrawals, {
             path,
             fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: (0, time_js_1.span)(delay) }) },
             ttl,
@@ -279,10 +276,11 @@ class Client {
             timeout: (0, time_js_1.timeoutMillis)("timeout", timeout),
             renews: renew && ttl < Infinity,
             mayHaveDelay: delay > 0 || "lock_delay" in fields || "lock_delay_ms" in fields,
+            releaseOnExit,
             signal,
         });
-        this.#claims.add(claim);
-        return claim.finally(() => this.#claims.delete(claim));
+        claims.add(claim);
+        return claim.finally(() => claims.delete(claim));
     }
 }
 exports.Client = Client;

@@ -48,6 +48,7 @@ exports.Unavailable = Unavailable;
 /** The most holders in a message. */
 const NAMED_HOLDERS = 3;
 const API_KEY_ADVICE = "give the client a key of this cluster, by apiKey, TENURE_API_KEY or `tenure login`";
+const ID_TOKEN_ADVICE = "this library does not exchange TENURE_ID_TOKEN: run `tenure login --key-file FILE`, and set TENURE_API_KEY=@FILE";
 function holdersOf(problem) {
     return [...new Set(problem?.holders?.map(({ holder }) => holder))];
 }
@@ -64,7 +65,7 @@ function refusal(problem) {
 }
 function adviceFor({ code, field }) {
     if (code === "unauthenticated")
-        return `; ${API_KEY_ADVICE}`;
+        return `; ${process.env["TENURE_ID_TOKEN"] ? ID_TOKEN_ADVICE : API_KEY_ADVICE}`;
     if (code !== "unknown-field")
         return "";
     if (field === "detached" || field === "shorten")

@@ -32,6 +32,7 @@ export declare class Lease {
     get workSignal(): AbortSignal;
     get isLost(): boolean;
     get isRevoked(): boolean;
+    get isAttached(): boolean;
     /** It counts as lost only because its client was closed. */
     get isIntact(): boolean;
     /** The time until another client may get the lock. */
@@ -45,7 +46,9 @@ export declare class Lease {
     throwIfLost(): void;
     /** Begins to renew the lease, and to watch for its end. */
     start(): void;
-    /** Ends the renewals. */
+    /** Lets the grant end with this process. Resolves after the first attempt. */
+    attach(): Promise<void>;
+    /** Ends the renewals and the attachment. */
     stop(): void;
     /** Stops the work under the lock, before a release lets another client have it. */
     giveUp(): void;

@@ -4,6 +4,7 @@ exports.Lease = void 0;
 exports.lengthOf = lengthOf;
 // "Renew a lease" of docs/internals/retries.md.
 const abort_js_1 = require("./abort.js");
+const attachment_js_1 = require("./attachment.js");
 const errors_js_1 = require("./errors.js");
 const names_js_1 = require("./names.js");
 const objects_js_1 = require("./objects.js");
@@ -38,6 +39,7 @@ class Lease {
     #isClosed = false;
     #timer;
     #registrations = [];
+    #attachment;
     /** `sent` is when the client first sent the claim. */
     constructor(transport, grant, terms, sent) {
         this.transport = transport;
@@ -62,6 +64,9 @@ class Lease {
     }
     get isRevoked() {
         return this.#isRevoked;
+    }
+    get isAttached() {
+        return this.#attachment?.isOpen ?? false;
     }
     /** It counts as lost only because its client was closed. */
     get isIntact() {
@@ -103,8 +108,14 @@ class Lease {
             this.#registrations.push((0, abort_js_1.onAbort)(closed, () => this.#onClosed()));
         this.#tick();
     }
-    /** Ends the renewals. */
+    /** Lets the grant end with this process. Resolves after the first attempt. */
+    attach() {
+        this.#attachment = new attachment_js_1.Attachment(this);
+        return this.#attachment.firstAttempt;
+    }
+    /** Ends the renewals and the attachment. */
     stop() {
+        this.#attachment?.stop();
         clearTimeout(this.#timer);
         for (const unregister of this.#registrations.splice(0))
             unregister();

@@ -17,6 +17,8 @@ export declare class Lock implements AsyncDisposable {
     get lossSignal(): AbortSignal;
     /** Whether the program may rely on the lock. It reads the clock, so it is right in a blocked event loop. */
     get held(): boolean;
+    /** Whether a server would see the end of this process right now: see `releaseOnExit`. Otherwise it is a plain lease. */
+    get attached(): boolean;
     /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */
     get revoked(): boolean;
     /** Throws a `LockLost` unless the lock is held. */

@@ -66,6 +66,10 @@ class Lock {
     get held() {
         return !this.#hasLeft && this.#lease.holds();
     }
+    /** Whether a server would see the end of this process right now: see `releaseOnExit`. Otherwise it is a plain lease. */
+    get attached() {
+        return this.held && this.#lease.isAttached;
+    }
     /** Whether an operator wants the lock back. The signal aborts before the operator's time is over. */
     get revoked() {
         return this.#lease.isRevoked;

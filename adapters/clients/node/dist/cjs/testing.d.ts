@@ -11,13 +11,14 @@ export interface TestServer extends AsyncDisposable {
     readonly url: string;
     /** Makes a client of this server, which ignores the `TENURE_` variables and client.toml. */
     client(options?: ClientOptions): Client;
-    /** Closes these clients, ends the server, and removes its data. */
+    /** Closes these clients, cancels what others do here, ends the server, and removes its data. */
     stop(): Promise<void>;
 }
 /** Starts `tenure serve --dev` on a free port, with empty data, and waits until it is ready. */
 export declare function startServer({ program, }?: TestServerOptions): Promise<TestServer>;
 /**
- * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
- * ignores other variables and files. Every other client without `ignoreIsolation` fails with `forbidden`.
+ * Keeps this thread, and its later workers and children, away from real clusters. Each client without `ignoreIsolation`
+ * then uses the test server that it names, or else the one that was started last, even if the client was made earlier.
+ * There it ignores variables and files. While no test server runs, it fails with `forbidden`.
  */
 export declare function isolate(): void;

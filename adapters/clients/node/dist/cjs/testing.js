@@ -14,6 +14,7 @@ const node_vm_1 = require("node:vm");
 const abort_js_1 = require("./abort.js");
 const client_js_1 = require("./client.js");
 const isolation_js_1 = require("./isolation.js");
+const link_js_1 = require("./link.js");
 const sources_js_1 = require("./settings/sources.js");
 const START_MS = 30_000;
 /** How often the server is started if its ports are in use. */
@@ -36,8 +37,9 @@ async function startServer({ program = process.env["TENURE"] || installedProgram
     }
 }
 /**
- * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
- * ignores other variables and files. Every other client without `ignoreIsolation` fails with `forbidden`.
+ * Keeps this thread, and its later workers and children, away from real clusters. Each client without `ignoreIsolation`
+ * then uses the test server that it names, or else the one that was started last, even if the client was made earlier.
+ * There it ignores variables and files. While no test server runs, it fails with `forbidden`.
  */
 function isolate() {
     isolation_js_1.tests.isIsolated = true;
@@ -139,7 +141,8 @@ class DevServer {
         return client;
     }
     async stop() {
-        await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+        const users = [...this.#clients.splice(0), ...(link_js_1.standIns.get(this.url)?.values() ?? [])];
+        await Promise.all(users.map((user) => user.close()));
         for (const handle of this.#handles)
             handle.ref();
         this.#child.kill("SIGKILL");
@@ -148,8 +151,10 @@ class DevServer {
     }
     /** Ends the server and removes its data, without waiting. */
     kill() {
-        if (running.delete(this))
+        if (running.delete(this)) {
             isolation_js_1.tests.urls.delete(this.url);
+            link_js_1.standIns.delete(this.url);
+        }
         exportServers();
         this.#child.kill("SIGKILL");
         (0, node_fs_1.rmSync)(this.#folder, { recursive: true, force: true, maxRetries: 3 });

@@ -8,6 +8,7 @@ const WAIT_MS_MAX = 30 * DAY_MS;
 const SHORT_WAIT_MS_MAX = DAY_MS;
 const WITHDRAWAL_MS = 100;
 const VERDICT_MS = 850;
+const ATTACH_MS = 2000;
 const CONNECTION_MS = { ttl: 10_000, renewal: 4000 };
 export async function acquire(transport, withdrawals, given) {
     const { timeout } = given;
@@ -62,7 +63,16 @@ async function claimWithKey(transport, claim, key, until) {
     const mayRenew = renews || claim.wait > 0 || lease.untilLoss <= 0;
     if (mayRenew && lease.untilRenewal <= 0)
         await lease.renew({ signal, deadline });
-    return started(lease);
+    return claim.releaseOnExit ? attached(started(lease), claim) : started(lease);
+}
+async function attached(lease, { signal, deadline }) {
+    const patience = Math.min(ATTACH_MS, deadline - now(), lease.terms.renews ? Infinity : lease.untilLoss / 2);
+    await within(patience, [lease.attach()], { signals: signal ? [signal] : [] }).catch((reason) => {
+        lease.stop();
+        throw reason;
+    });
+    lease.throwIfLost();
+    return lease;
 }
 function started(lease) {
     lease.start();

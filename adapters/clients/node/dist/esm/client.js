@@ -2,6 +2,7 @@ import { coveringLock, refuseDeadlock } from "./blocks.js";
 import { book, cancel } from "./bookings.js";
 import { acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired, TenureError } from "./errors.js";
+import { Link } from "./link.js";
 import { Item, Leadership, Lock } from "./lock.js";
 import { lockPath, nameText, pairsJson } from "./names.js";
 import { OwnedLock } from "./owned.js";
@@ -10,23 +11,18 @@ import { follow, leaderOf, read, stateOf } from "./state.js";
 import { DAY_MS, millis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { directories } from "./net/directory.js";
 import { newKey } from "./net/request.js";
-import { Transport } from "./net/transport.js";
-import { Withdrawals } from "./withdrawals.js";
 const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again", "ask_again_ms"];
 const SHAPING_FIELDS = ["mode", "all", "any", "permits", "capacity"];
 export class Client {
     urls;
-    #transport;
-    #withdrawals;
+    #link;
     #holder;
     #scope;
-    #claims = new Set();
     constructor(options = {}, env = process.env) {
         const settings = settingsOf(options, env);
         this.urls = settings.urls.map((url) => url.href);
-        this.#transport = new Transport(settings);
-        directories.set(this, this.#transport.directory);
-        this.#withdrawals = new Withdrawals(this.#transport);
+        this.#link = new Link(settings);
+        directories.set(this, this.#link.transport.directory);
         this.#holder = settings.holder;
         this.#scope = JSON.stringify([this.urls.toSorted(), settings.zone ?? "default", settings.holder]);
     }
@@ -99,8 +95,9 @@ export class Client {
     async findOwned(name, owner, { signal } = {}) {
         const path = lockPath(name);
         const request = { method: "POST", path: `${path}:verify`, body: { owner }, signal };
-        const { held, fence } = (await this.#transport.send(request)).body;
-        return held ? new OwnedLock(this.#transport, path, owner, fence) : null;
+        const transport = this.#transport;
+        const { held, fence } = (await transport.send(request)).body;
+        return held ? new OwnedLock(transport, path, owner, fence) : null;
     }
     async verify(name, fence, { signal, unlessRevoked } = {}) {
         const request = { method: "POST", path: `${lockPath(name)}:verify`, body: { fence }, signal };
@@ -173,13 +170,13 @@ export class Client {
         return (await this.#transport.send({ ...request, ...accepted })).body;
     }
     async close() {
-        this.#transport.close();
-        await Promise.allSettled(this.#claims);
-        await this.#transport.cleanups.settle();
-        this.#transport.disconnect();
+        await this.#link.close();
     }
     async [Symbol.asyncDispose]() {
         await this.close();
+    }
+    get #transport() {
+        return this.#link.current.transport;
     }
     #wanted(modes, { any, permits, capacity, limits, fields }) {
         if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined))
@@ -198,7 +195,7 @@ export class Client {
     }
     async #claim(path, options, minimum = 0) {
         const { ttl: givenTtl = "30s", wait = Infinity, timeout = Infinity, renew = true, ...others } = options;
-        const { lockDelay, fields = {}, signal, ...rest } = others;
+        const { lockDelay, releaseOnExit = false, fields = {}, signal, ...rest } = others;
         const own = OWN_FIELDS.find((name) => name in fields);
         if (own)
             throw new TypeError(`fields has ${own}, which the client controls: use the options ttl and wait`);
@@ -210,7 +207,8 @@ export class Client {
             throw new TenureError("bad-value", "atLeast must be at most 24 hours");
         const delay = lockDelay === undefined ? 0 : millis("lockDelay", lockDelay);
         const given = Object.fromEntries(Object.entries(rest).filter(([, value]) => value !== undefined));
-        const claim = acquire(this.#transport, this.#withdrawals, {
+        const { transport, withdrawals, claims } = this.#link.current;
+        const claim = acquire(transport, withdrawals, {
             path,
             fields: { holder: this.#holder, ...fields, ...given, ...(delay > 0 && { lock_delay: span(delay) }) },
             ttl,
@@ -219,10 +217,11 @@ export class Client {
             timeout: timeoutMillis("timeout", timeout),
             renews: renew && ttl < Infinity,
             mayHaveDelay: delay > 0 || "lock_delay" in fields || "lock_delay_ms" in fields,
+            releaseOnExit,
             signal,
         });
-        this.#claims.add(claim);
-        return claim.finally(() => this.#claims.delete(claim));
+        claims.add(claim);
+        return claim.finally(() => claims.delete(claim));
     }
 }
 function isList(names) {

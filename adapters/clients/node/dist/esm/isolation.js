@@ -13,14 +13,19 @@ export const tests = (globalThis[Symbol.for("tenure.tests")] ??= {
     urls: new Set(inherited),
     isIsolated: Boolean(inherited),
 });
+export function testServerFor({ ignoresIsolation, urls }) {
+    if (!tests.isIsolated || ignoresIsolation || urls.every((url) => tests.urls.has(url.origin)))
+        return undefined;
+    return [...tests.urls].findLast((url) => url.includes("://"));
+}
 export function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }) {
     if (ignoresIsolation || (!tests.isIsolated && (hasAddressOption || tests.urls.size === 0)))
         return;
     const other = urls.find((url) => !tests.urls.has(url.origin));
     if (!other)
         return;
-    const detail = `a test's client is configured for ${other.origin}, not for a test server: use server.client(), or set ` +
-        "TENURE_URLS to server.url after isolate() and before the client is made. If this is intended, set ignoreIsolation";
+    const detail = `a test's client is configured for ${other.origin}, not for a test server: call isolate() and ` +
+        "startServer() before the client is used, or use server.client(). If this is intended, set ignoreIsolation";
     if (!tests.isIsolated)
         return log.warnOnce(detail);
     throw new TenureError("forbidden", detail, { problem: { ...REFUSAL, detail } });

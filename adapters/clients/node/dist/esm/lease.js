@@ -1,4 +1,5 @@
 import { LazyAbort, onAbort } from "./abort.js";
+import { Attachment } from "./attachment.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { lockPath } from "./names.js";
 import { merged } from "./objects.js";
@@ -25,6 +26,7 @@ export class Lease {
     #isClosed = false;
     #timer;
     #registrations = [];
+    #attachment;
     constructor(transport, grant, terms, sent) {
         this.transport = transport;
         this.grant = grant;
@@ -46,6 +48,9 @@ export class Lease {
     }
     get isRevoked() {
         return this.#isRevoked;
+    }
+    get isAttached() {
+        return this.#attachment?.isOpen ?? false;
     }
     get isIntact() {
         return this.#isClosed && this.untilLoss > 0;
@@ -82,7 +87,12 @@ export class Lease {
             this.#registrations.push(onAbort(closed, () => this.#onClosed()));
         this.#tick();
     }
+    attach() {
+        this.#attachment = new Attachment(this);
+        return this.#attachment.firstAttempt;
+    }
     stop() {
+        this.#attachment?.stop();
         clearTimeout(this.#timer);
         for (const unregister of this.#registrations.splice(0))
             unregister();

@@ -49,6 +49,9 @@ export class Lock {
     get held() {
         return !this.#hasLeft && this.#lease.holds();
     }
+    get attached() {
+        return this.held && this.#lease.isAttached;
+    }
     get revoked() {
         return this.#lease.isRevoked;
     }

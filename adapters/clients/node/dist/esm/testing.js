@@ -9,6 +9,7 @@ import { runInThisContext } from "node:vm";
 import { within } from "./abort.js";
 import { Client } from "./client.js";
 import { BLOCKED, tests } from "./isolation.js";
+import { standIns } from "./link.js";
 import { clientFile } from "./settings/sources.js";
 const START_MS = 30_000;
 const STARTS = 10;
@@ -121,7 +122,8 @@ class DevServer {
         return client;
     }
     async stop() {
-        await Promise.all(this.#clients.splice(0).map((client) => client.close()));
+        const users = [...this.#clients.splice(0), ...(standIns.get(this.url)?.values() ?? [])];
+        await Promise.all(users.map((user) => user.close()));
         for (const handle of this.#handles)
             handle.ref();
         this.#child.kill("SIGKILL");
@@ -129,8 +131,10 @@ class DevServer {
         this.kill();
     }
     kill() {
-        if (running.delete(this))
+        if (running.delete(this)) {
             tests.urls.delete(this.url);
+            standIns.delete(this.url);
+        }
         exportServers();
         this.#child.kill("SIGKILL");
         rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });

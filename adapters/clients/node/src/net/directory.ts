@@ -59,6 +59,12 @@ export class Directory {
         return servers;
     }
 
+    /** Every server, beginning with the one for the next request. A learned one needs a check before it gets the key. */
+    get all(): Server[] {
+        const first = this.learned({}) ?? this.preferred;
+        return [...new Set([first, ...this.#owner.candidates, ...this.configured, ...this.members.candidates])];
+    }
+
     get hasSeveral(): boolean {
         return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;
     }

@@ -61,6 +61,11 @@ export class Learned {
         return this.#group?.server;
     }
 
+    /** All servers of the group. They may not have passed a check. */
+    get candidates(): Server[] {
+        return this.#group?.hosts.flatMap(({ servers }) => servers) ?? [];
+    }
+
     learn({ group: id, addresses }: Hint): void {
         const role = this.#role;
         const known = this.#group?.id === id ? this.#group : undefined;

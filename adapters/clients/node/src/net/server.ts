@@ -77,6 +77,10 @@ export class Server {
         return (this.#ip ??= this.name.ips[0]);
     }
 
+    get isProxied(): boolean {
+        return this.#host.proxy !== undefined;
+    }
+
     get hasAnswered(): boolean {
         return this.#known !== undefined;
     }
@@ -105,8 +109,8 @@ export class Server {
         return now() - (this.#cancelledAt ??= now());
     }
 
-    /** Sends one request, with the API key if the server may have it. */
-    send(outgoing: Outgoing): Exchange {
+    /** Sends one request, with the API key if the server may have it. `transmitAlone` replaces the pool. */
+    send(outgoing: Outgoing, transmitAlone?: (route: Route, outgoing: Outgoing) => Promise<Incoming>): Exchange {
         const { address, group } = this.place;
         const apiKey = this.#host.settings.apiKey();
         const ca = this.#host.settings.ca();
@@ -117,7 +121,9 @@ export class Server {
             ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
             ...outgoing.headers,
         };
-        return new Exchange({ ...outgoing, headers }, async (transmit, exchange) => {
+        const complete = { ...outgoing, headers };
+        return new Exchange(complete, async (transmitPooled, exchange) => {
+            const transmit: Transmit = transmitAlone ? (route) => transmitAlone(route, complete) : transmitPooled;
             if (!this.ip) await this.name.resolved();
             return this.#sendToEitherPort(exchange, async (url) => {
                 const route = { url, ip: this.ip!, proxy: this.#host.proxy, ca, authority };

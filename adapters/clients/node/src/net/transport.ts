@@ -122,6 +122,12 @@ export class Transport {
         }
     }
 
+    /** The path at a server. A target without a leading `/` is within the zone. */
+    pathOf(target: string): string {
+        if (target.startsWith("/")) return target;
+        return this.#zone === undefined ? `/v1/${target}` : `/v1/zones/${encodeURIComponent(this.#zone)}/${target}`;
+    }
+
     #warnOfOtherZone({ path }: Request): void {
         if ((this.#zone ?? "default") === "default" || !isInDefaultZone(path)) return;
         const advice = "leave out /v1/ to use the client's zone, or begin with /v1/zones/default/";
@@ -278,9 +284,7 @@ export class Transport {
         const { method, token, key, background, isRaw, acceptsTicket, acceptsBytes } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
-        const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
-        const target = isNewForm ? withNamesInQuery(request.path) : request.path;
-        const path = target.startsWith("/") ? target : base + target;
+        const path = this.pathOf(isNewForm ? withNamesInQuery(request.path) : request.path);
         const fields: unknown = typeof request.body === "function" ? request.body() : request.body;
         const body =
             request.body && JSON.stringify(asksAgain ? merged(fields!, { ask_again: span(askAgain) }) : fields);

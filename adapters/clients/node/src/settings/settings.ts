@@ -47,6 +47,8 @@ export interface Settings {
     apiKey: Replaceable;
     ca: Replaceable;
     zone: string | undefined;
+    /** The zone that the program has given. Only that applies at a test server. */
+    zoneOption: string | undefined;
     /** Set if a server with `--dev` that lacks the zone may be used without it. The client then logs this. */
     devZoneWarning: string | undefined;
     discovery: boolean;
@@ -99,6 +101,7 @@ export function settingsOf(options: ClientOptions, env: NodeJS.ProcessEnv | null
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,
+        zoneOption: options.zone,
         devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
         proxyFor: proxyChoiceOf(proxy ?? "none", file ? `proxy in ${file}` : "proxy or TENURE_PROXY", env),

@@ -27,6 +27,8 @@ export declare class Directory {
     savedMembers: SavedMembers | undefined;
     constructor(settings: Settings);
     get configured(): Server[];
+    /** Every server, beginning with the one for the next request. A learned one needs a check before it gets the key. */
+    get all(): Server[];
     get hasSeveral(): boolean;
     /** The configured server at which a request begins. */
     get preferred(): Server;

@@ -42,6 +42,11 @@ class Directory {
             servers.push(...host.servers); // `flatMap` is several times slower
         return servers;
     }
+    /** Every server, beginning with the one for the next request. A learned one needs a check before it gets the key. */
+    get all() {
+        const first = this.learned({}) ?? this.preferred;
+        return [...new Set([first, ...this.#owner.candidates, ...this.configured, ...this.members.candidates])];
+    }
     get hasSeveral() {
         return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;
     }

@@ -16,6 +16,8 @@ export declare class Learned {
     get hasServed(): boolean;
     /** The server that gets the next request, if any. */
     get server(): Server | undefined;
+    /** All servers of the group. They may not have passed a check. */
+    get candidates(): Server[];
     learn({ group: id, addresses }: Hint): void;
     /** Calls `listener` when a server has passed its check and there was none. Returns a function that ends this. */
     onFound(listener: () => void): () => void;

@@ -41,6 +41,10 @@ class Learned {
     get server() {
         return this.#group?.server;
     }
+    /** All servers of the group. They may not have passed a check. */
+    get candidates() {
+        return this.#group?.hosts.flatMap(({ servers }) => servers) ?? [];
+    }
     learn({ group: id, addresses }) {
         const role = this.#role;
         const known = this.#group?.id === id ? this.#group : undefined;

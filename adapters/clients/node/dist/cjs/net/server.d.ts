@@ -1,7 +1,8 @@
 import { type Address } from "../settings/address.js";
 import type { ForwardProxy } from "../settings/proxy.js";
 import type { Settings } from "../settings/settings.js";
-import { Exchange, type Outgoing } from "./exchange.js";
+import { Exchange, type Incoming, type Outgoing } from "./exchange.js";
+import { type Route } from "./pool.js";
 import { HostName } from "./resolver.js";
 /** How a client knows an address. */
 export interface Place {
@@ -30,6 +31,7 @@ export declare class Server {
     get place(): Place;
     get name(): HostName;
     get ip(): string | undefined;
+    get isProxied(): boolean;
     get hasAnswered(): boolean;
     /** Its name in messages. */
     get label(): string;
@@ -38,8 +40,8 @@ export declare class Server {
     onFailure(): void;
     /** Takes note of a cancelled attempt. Returns the time for which the server has got such, and answered nothing. */
     onCancelled(): number;
-    /** Sends one request, with the API key if the server may have it. */
-    send(outgoing: Outgoing): Exchange;
+    /** Sends one request, with the API key if the server may have it. `transmitAlone` replaces the pool. */
+    send(outgoing: Outgoing, transmitAlone?: (route: Route, outgoing: Outgoing) => Promise<Incoming>): Exchange;
 }
 /** Whether nothing listens. A machine without IPv6 has the second code for ::1. */
 export declare function isRefused(error: unknown): boolean;

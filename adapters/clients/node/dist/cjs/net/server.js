@@ -63,6 +63,9 @@ class Server {
     get ip() {
         return (this.#ip ??= this.name.ips[0]);
     }
+    get isProxied() {
+        return this.#host.proxy !== undefined;
+    }
     get hasAnswered() {
         return this.#known !== undefined;
     }
@@ -88,8 +91,8 @@ class Server {
     onCancelled() {
         return (0, time_js_1.now)() - (this.#cancelledAt ??= (0, time_js_1.now)());
     }
-    /** Sends one request, with the API key if the server may have it. */
-    send(outgoing) {
+    /** Sends one request, with the API key if the server may have it. `transmitAlone` replaces the pool. */
+    send(outgoing, transmitAlone) {
         const { address, group } = this.place;
         const apiKey = this.#host.settings.apiKey();
         const ca = this.#host.settings.ca();
@@ -100,7 +103,9 @@ class Server {
             ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
             ...outgoing.headers,
         };
-        return new exchange_js_1.Exchange({ ...outgoing, headers }, async (transmit, exchange) => {
+        const complete = { ...outgoing, headers };
+        return new exchange_js_1.Exchange(complete, async (transmitPooled, exchange) => {
+            const transmit = transmitAlone ? (route) => transmitAlone(route, complete) : transmitPooled;
             if (!this.ip)
                 await this.name.resolved();
             return this.#sendToEitherPort(exchange, async (url) => {

@@ -21,4 +21,6 @@ export declare class Transport {
     /** Keeps the list of members current, until the returned function is called. */
     followMembers(): () => void;
     send<Body>(request: Request): Promise<Answer<Body>>;
+    /** The path at a server. A target without a leading `/` is within the zone. */
+    pathOf(target: string): string;
 }

@@ -101,6 +101,12 @@ class Transport {
             progress.overdue.close();
         }
     }
+    /** The path at a server. A target without a leading `/` is within the zone. */
+    pathOf(target) {
+        if (target.startsWith("/"))
+            return target;
+        return this.#zone === undefined ? `/v1/${target}` : `/v1/zones/${encodeURIComponent(this.#zone)}/${target}`;
+    }
     #warnOfOtherZone({ path }) {
         if ((this.#zone ?? "default") === "default" || !(0, paths_js_1.isInDefaultZone)(path))
             return;
@@ -275,9 +281,7 @@ class Transport {
         const { method, token, key, background, isRaw, acceptsTicket, acceptsBytes } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
-        const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
-        const target = isNewForm ? (0, paths_js_1.withNamesInQuery)(request.path) : request.path;
-        const path = target.startsWith("/") ? target : base + target;
+        const path = this.pathOf(isNewForm ? (0, paths_js_1.withNamesInQuery)(request.path) : request.path);
         const fields = typeof request.body === "function" ? request.body() : request.body;
         const body = request.body && JSON.stringify(asksAgain ? (0, objects_js_1.merged)(fields, { ask_again: (0, time_js_1.span)(askAgain) }) : fields);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless

@@ -41,6 +41,8 @@ export interface Settings {
     apiKey: Replaceable;
     ca: Replaceable;
     zone: string | undefined;
+    /** The zone that the program has given. Only that applies at a test server. */
+    zoneOption: string | undefined;
     /** Set if a server with `--dev` that lacks the zone may be used without it. The client then logs this. */
     devZoneWarning: string | undefined;
     discovery: boolean;

@@ -50,6 +50,7 @@ function settingsOf(options, env) {
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,
+        zoneOption: options.zone,
         devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
         proxyFor: (0, proxy_js_1.proxyChoiceOf)(proxy ?? "none", file ? `proxy in ${file}` : "proxy or TENURE_PROXY", env),

@@ -33,6 +33,10 @@ export class Directory {
             servers.push(...host.servers);
         return servers;
     }
+    get all() {
+        const first = this.learned({}) ?? this.preferred;
+        return [...new Set([first, ...this.#owner.candidates, ...this.configured, ...this.members.candidates])];
+    }
     get hasSeveral() {
         return this.configured.length > 1 || this.#owner.isKnown || this.members.isKnown;
     }

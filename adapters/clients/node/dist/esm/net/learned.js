@@ -24,6 +24,9 @@ export class Learned {
     get server() {
         return this.#group?.server;
     }
+    get candidates() {
+        return this.#group?.hosts.flatMap(({ servers }) => servers) ?? [];
+    }
     learn({ group: id, addresses }) {
         const role = this.#role;
         const known = this.#group?.id === id ? this.#group : undefined;

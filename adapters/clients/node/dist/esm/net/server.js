@@ -50,6 +50,9 @@ export class Server {
     get ip() {
         return (this.#ip ??= this.name.ips[0]);
     }
+    get isProxied() {
+        return this.#host.proxy !== undefined;
+    }
     get hasAnswered() {
         return this.#known !== undefined;
     }
@@ -72,7 +75,7 @@ export class Server {
     onCancelled() {
         return now() - (this.#cancelledAt ??= now());
     }
-    send(outgoing) {
+    send(outgoing, transmitAlone) {
         const { address, group } = this.place;
         const apiKey = this.#host.settings.apiKey();
         const ca = this.#host.settings.ca();
@@ -83,7 +86,9 @@ export class Server {
             ...(group && !outgoing.isAnonymous && { "tenure-group": group }),
             ...outgoing.headers,
         };
-        return new Exchange({ ...outgoing, headers }, async (transmit, exchange) => {
+        const complete = { ...outgoing, headers };
+        return new Exchange(complete, async (transmitPooled, exchange) => {
+            const transmit = transmitAlone ? (route) => transmitAlone(route, complete) : transmitPooled;
             if (!this.ip)
                 await this.name.resolved();
             return this.#sendToEitherPort(exchange, async (url) => {

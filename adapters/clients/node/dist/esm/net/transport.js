@@ -86,6 +86,11 @@ export class Transport {
             progress.overdue.close();
         }
     }
+    pathOf(target) {
+        if (target.startsWith("/"))
+            return target;
+        return this.#zone === undefined ? `/v1/${target}` : `/v1/zones/${encodeURIComponent(this.#zone)}/${target}`;
+    }
     #warnOfOtherZone({ path }) {
         if ((this.#zone ?? "default") === "default" || !isInDefaultZone(path))
             return;
@@ -251,9 +256,7 @@ export class Transport {
         const { method, token, key, background, isRaw, acceptsTicket, acceptsBytes } = request;
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
-        const base = this.#zone === undefined ? "/v1/" : `/v1/zones/${encodeURIComponent(this.#zone)}/`;
-        const target = isNewForm ? withNamesInQuery(request.path) : request.path;
-        const path = target.startsWith("/") ? target : base + target;
+        const path = this.pathOf(isNewForm ? withNamesInQuery(request.path) : request.path);
         const fields = typeof request.body === "function" ? request.body() : request.body;
         const body = request.body && JSON.stringify(asksAgain ? merged(fields, { ask_again: span(askAgain) }) : fields);
         const isRelease = method === "DELETE" && token !== undefined;

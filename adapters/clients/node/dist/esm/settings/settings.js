@@ -45,6 +45,7 @@ export function settingsOf(options, env) {
         apiKey,
         ca,
         zone: zoneSource.zone || undefined,
+        zoneOption: options.zone,
         devZoneWarning: mayBeTest ? `${lacksZone}: using the zone default. Set TENURE_ZONE to choose one` : undefined,
         discovery: sourceWith("discovery").discovery ?? true,
         proxyFor: proxyChoiceOf(proxy ?? "none", file ? `proxy in ${file}` : "proxy or TENURE_PROXY", env),
