@@ -14,7 +14,8 @@ from api import until
 from scene import LONG, Call, Client, Driver, Refused, Scene, safe
 
 from .bookings import LAST_RELEASE
-from .rules import case, heavy, http_only, needs, plain_only, slow, timed
+from .forward_proxies import proxy_to_server, with_tinyproxy
+from .rules import case, heavy, http_only, lengthy, needs, plain_only, slow, timed
 
 # No event tells that a connection was not closed. A close ends a grant much sooner than this.
 SETTLE_SECONDS = 0.5
@@ -212,6 +213,18 @@ async def release_on_exit_is_a_plain_lease_behind_a_balancer_or_proxy(s: Scene) 
     for lock in locks.values():
         await lock.then("renew")
     assert len(warnings_of(driver)) == 2, driver.program.errors
+
+
+@lengthy
+@http_only
+@with_tinyproxy
+async def release_on_exit_is_a_plain_lease_through_a_forward_proxy(s: Scene) -> None:
+    proxy = await proxy_to_server(s)
+    driver = await s.own_driver(TENURE_PROXY=proxy.url)
+    locks = await plain_leases(s, await direct_client(s, driver), s.name)
+    assert proxy.targets(), "it has bypassed the proxy"
+    await proxy.daemon.kill()
+    await check_still_held(s, locks, "the end of the proxy")
 
 
 @http_only
