@@ -160,6 +160,10 @@ class Cluster(Api):
         self.serve(server)
         await self.is_ready()
 
+    def resident_bytes(self, server: int) -> int:
+        pages = Path(f"/proc/{self._servers[server].pid}/statm").read_text().split()[1]
+        return int(pages) * os.sysconf("SC_PAGE_SIZE")
+
     def has_refused_a_key(self) -> bool:
         return any("unknown API key" in self._log(server) for server in self._servers)
 
