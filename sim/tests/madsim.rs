@@ -7,6 +7,8 @@
 //! `cargo madsim` runs a few seeds. `TENURE_SEED` sets the first one, and `TENURE_SEEDS` their number.
 #![cfg(madsim)]
 
+#[path = "madsim/attachments.rs"]
+mod attachments;
 #[path = "madsim/clients.rs"]
 mod clients;
 #[path = "madsim/cluster.rs"]

@@ -30,6 +30,12 @@ enum ConnectionState {
 pub struct CloseMonitor(Arc<Mutex<ConnectionState>>);
 
 impl CloseMonitor {
+    /// Whether a close would be noticed.
+    #[must_use]
+    pub fn is_watching(&self) -> bool {
+        !matches!(*lock(&self.0), ConnectionState::Lost)
+    }
+
     /// Whether the client has closed the whole connection.
     #[must_use]
     pub fn is_closed_by_client(&self) -> bool {

@@ -26,14 +26,19 @@ const GRANT_DELAY_MAX: Duration = Duration::from_secs(2);
 const DURATION: Duration = Duration::from_secs(200);
 
 /// The lines of an answer.
-struct Lines {
+pub(crate) struct Lines {
     stream: Stream,
     received: BytesMut,
 }
 
 impl Lines {
+    pub(crate) fn new(stream: Stream) -> Self {
+        let received = BytesMut::new();
+        Self { stream, received }
+    }
+
     /// `None` if the answer has ended, or is silent for `timeout`.
-    async fn next(&mut self, timeout: Duration) -> Option<BytesMut> {
+    pub(crate) async fn next(&mut self, timeout: Duration) -> Option<BytesMut> {
         loop {
             if let Some(end) = self.received.iter().position(|byte| *byte == b'\n') {
                 return Some(self.received.split_to(end + 1));
@@ -74,8 +79,7 @@ impl Holder {
         let connected = clock::timeout(SILENCE, dialer().connect(http_address(self.server))).await;
         let mut stream = connected?.ok()?;
         stream.write_all(&mut request.as_str().into()).await.ok()?;
-        let received = BytesMut::new();
-        let mut lines = Lines { stream, received };
+        let mut lines = Lines::new(stream);
         while lines.next(DURATION).await?.len() > 2 {}
         let grant: Value =
             serde_json::from_slice(&lines.next(DURATION).await?).expect("it is JSON");
@@ -116,7 +120,7 @@ impl Holder {
 }
 
 /// Holds back what a server sends to its clients, and pauses it before that arrives.
-async fn delay_lines_and_pause(server: madsim::task::NodeId, clients: &NodeHandle) {
+pub(crate) async fn delay_lines_and_pause(server: madsim::task::NodeId, clients: &NodeHandle) {
     let net = NetSim::current();
     net.clog_link(server, clients.id());
     clock::sleep(random_ms(0, 3_500)).await;

@@ -172,6 +172,45 @@ fn the_close_of_the_proxy_in_the_manual_leaves_a_connection_lock_to_its_lease() 
     );
 }
 
+/// Runs the manual's script that attaches a lock. Returns the server's answer.
+fn attach_in_bash(server: &Server, credential: Option<&str>) -> String {
+    let manual =
+        fs::read_to_string(tests().join("../docs/reference/http.md")).expect("it is there");
+    let (_, block) = manual.split_once("```bash\n").expect("it has the script");
+    let (block, _) = block.split_once("```").expect("it ends");
+    let header = credential.map_or(String::new(), |key| format!("Authorization: {key}\\r\\n"));
+    let script = block
+        .replace("127.0.0.1", &server.host.to_string())
+        .replace("Host:", &(header + "Host:"));
+    let grant = request(
+        server.http(),
+        "POST",
+        "/v1/locks/deploy/prod?ttl=1h",
+        credential,
+    )
+    .json();
+    let mut bash = Command::new("bash");
+    bash.args(["-c", &(script + "echo \"$line\"")]);
+    text(&run(bash.env("TOKEN", grant["token"].as_str().expect("it is granted"))).stdout)
+}
+
+#[test]
+fn the_script_in_the_manual_frees_its_lock_when_it_ends() {
+    let server = Server::start("", |_| {});
+    assert!(attach_in_bash(&server, None).contains("fence"));
+    let next = request(server.http(), "POST", "/v1/locks/deploy/prod?wait=9s", None);
+    assert_eq!(next.status, 200);
+}
+
+/// Only proxies send that, and their close says nothing about their client.
+#[test]
+fn plain_http_at_a_port_with_tls_attaches_no_lock() {
+    let server = Server::start("require_keys = true", |_| {});
+    let key = server.run_as_operator(&["user", "add", "ann", "--admin"]);
+    let answer = attach_in_bash(&server, Some(&format!("Bearer {key}")));
+    assert!(answer.contains("unsupported"), "{answer}");
+}
+
 #[test]
 fn a_server_that_requires_keys_serves_no_local_program_without_one() {
     let (folder, host) = (

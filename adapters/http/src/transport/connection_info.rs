@@ -110,9 +110,10 @@ impl Source {
             .is_some_and(CloseMonitor::is_closed_by_client)
     }
 
-    /// `None` for a forwarded request.
+    /// `None` for a forwarded request, and for plain HTTP at a port with TLS, which is meant for proxies.
     pub(crate) fn peer_address(&self) -> Option<SocketAddr> {
-        (!self.is_forwarded).then_some(SocketAddr::new(self.address?, self.port?))
+        let is_direct = !self.is_forwarded && self.close_monitor.as_ref()?.is_watching();
+        is_direct.then_some(SocketAddr::new(self.address?, self.port?))
     }
 
     pub(crate) fn upstreams(&self) -> Upstreams {
