@@ -181,7 +181,7 @@ fn attach_in_bash(server: &Server, credential: Option<&str>) -> String {
     let header = credential.map_or(String::new(), |key| format!("Authorization: {key}\\r\\n"));
     let script = block
         .replace("127.0.0.1", &server.host.to_string())
-        .replace("Host:", &(header + "Host:"));
+        .replace("Lock-Token:", &(header + "Lock-Token:"));
     let grant = request(
         server.http(),
         "POST",
@@ -190,7 +190,7 @@ fn attach_in_bash(server: &Server, credential: Option<&str>) -> String {
     )
     .json();
     let mut bash = Command::new("bash");
-    bash.args(["-c", &(script + "echo \"$line\"")]);
+    bash.args(["-c", &script]);
     text(&run(bash.env("TOKEN", grant["token"].as_str().expect("it is granted"))).stdout)
 }
 
