@@ -21,7 +21,7 @@ use proptest::test_runner::TestCaseError;
 use std::collections::BTreeMap;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, NodeId, Seed, Slot, ZoneId};
-use tenure_core::base::limits::{LEASE_MS_MAX, TAINTED_PREFIXES_MAX};
+use tenure_core::base::limits::{LEASE_MS_MAX, TAINTED_PREFIXES_MAX, key_budget_for_commands};
 use tenure_core::config::{Member, SharedConfig};
 use tenure_core::machine::snapshot::{SnapshotRestorer, SnapshotSlice};
 use tenure_core::machine::{Limits, Machine};
@@ -199,6 +199,9 @@ impl World {
         after: &Observation,
         settled: bool,
     ) -> Result<(), Violation> {
+        // The model has no budget. Forgotten answers use up to half of the machine's, without an event.
+        let is_over_budget = !settled
+            && 2 * self.count_ended_keys(events) >= key_budget_for_commands(input.commands.len());
         let Some(model) = &mut self.model else {
             return Ok(());
         };
@@ -211,7 +214,7 @@ impl World {
         };
         let leaves_work = has(|it| matches!(it, Answer::Granted(grant) if grant.entered > 0));
         let sends_back = leaves_work && has(|it| *it == Answer::Refused(Refusal::Outdated));
-        let may_differ = sends_back || model.ends_several_offers(after.now);
+        let may_differ = sends_back || is_over_budget || model.ends_several_offers(after.now);
         let expected = model.apply(input, events, after);
         let model_state = model.observe(&self.clients.known).sorted();
         let agrees = check_same_events(&expected, events).and(check_same(
@@ -234,6 +237,21 @@ impl World {
                 model.next_deadline()
             )
         })
+    }
+
+    /// How much of an entry's budget these ends have used.
+    fn count_ended_keys(&self, events: &[Event]) -> usize {
+        let keys_of = |event: &Event| match event {
+            Event::Lost { keys, .. } => keys.len(),
+            Event::Ended { ticket, .. } => {
+                let mut claims = self.before.tickets.iter();
+                let claim = claims.find(|(_, id, _)| id == ticket);
+                claim.map_or(0, |(.., view)| view.parts.count())
+            }
+            Event::SessionExpired { .. } => 1,
+            _ => 0,
+        };
+        events.iter().map(keys_of).sum()
     }
 
     /// Claims keep some rules of the level at which they arrived, so only the promises are checked from here on.

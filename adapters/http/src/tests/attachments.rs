@@ -180,7 +180,10 @@ fn a_lock_delay_and_a_minimum_time_outlast_the_holder() {
 fn attachments_beyond_the_bound_are_refused_until_one_ends() {
     test(async {
         let site = Site::with_holder("").await;
-        let sockets = [site.attach().await, site.attach().await];
+        let mut sockets = Vec::new();
+        for _ in 0..4 {
+            sockets.push(site.attach().await); // half of the server's connections
+        }
         assert_eq!(site.attach_with(|request| request).await.1, "429");
         drop(sockets);
         while site.attach_with(|request| request).await.1 != "200" {}

@@ -53,7 +53,8 @@ const CASES: &[&str] = &[
 ];
 
 /// Operations that change nothing for good, that name the state which they change, or that only servers call with a proof of their own.
-const WITHOUT_KEY: [&str; 8] = [
+const WITHOUT_KEY: [&str; 9] = [
+    "attachLock",
     "signIn",
     "rotateTokenKey",
     "confirmSnapshot",

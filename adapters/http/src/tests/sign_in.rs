@@ -360,7 +360,7 @@ fn warnings_of(answer: &TestResponse) -> String {
 #[test]
 fn a_quota_applies_to_each_signed_in_name_and_never_to_the_users_of_a_service() {
     test(async {
-        let world = World::real().await;
+        let world = World::upgraded().await;
         let service = add(&world, "qa", "read a").await;
         world
             .post_ok("/v1/users/qa:allow?right=lock+*&max_locks=1")
@@ -393,7 +393,7 @@ fn a_quota_applies_to_each_signed_in_name_and_never_to_the_users_of_a_service() 
 #[test]
 fn narrowing_warns_of_what_stays_wider() {
     test(async {
-        let world = World::real().await;
+        let world = World::upgraded().await;
         let rule =
             format!("/v1/users/ci/trust-rules?issuer={ISSUER}&audience=locks&name_claim=sub");
         for (request, warning) in [

@@ -9,7 +9,6 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_core::node::Secrets;
 use tenure_core::node::output::{Failure, Reply};
-use tenure_host::config_channel;
 use tenure_rt::connection_limit::ConnectionLimit;
 use tenure_rt::net::{Dialer, Listener, Stream};
 use tenure_rt::tls::OperatorCerts;
@@ -24,7 +23,7 @@ pub(super) fn served(world: &World) -> HttpServerConfig {
         tunnels: None,
         history: None,
         registry: Registry::new(),
-        config: config_channel(config(1)).1,
+        config: world.config.clone(),
         genesis: config(1).shared().encode(),
         sender: world.sender.clone(),
         connection_limit: ConnectionLimit::for_one_protocol(8),

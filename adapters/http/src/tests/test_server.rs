@@ -24,6 +24,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::hex::to_hex;
 use tenure_core::base::ids::ServerGroupId;
 use tenure_core::base::ids::{Ballot, Boot, ClusterId, Fence, NodeId, RecordNo, Seed, Slot};
@@ -219,6 +220,23 @@ impl World {
         config: Config,
         wait_margin: Duration,
     ) -> Self {
+        Self::start_at_level(node, config, wait_margin, Level::FIRST).await
+    }
+
+    /// A real server whose superblock has the latest level.
+    pub(super) async fn upgraded() -> Self {
+        let node = boot(&config(1), clock::now());
+        let world = Self::start_at_level(node, config(1), WAIT_MARGIN, Level::LATEST).await;
+        assert_eq!(world.get("/v1/locks").await.status, StatusCode::OK);
+        world
+    }
+
+    async fn start_at_level(
+        node: impl NodeInterface,
+        config: Config,
+        wait_margin: Duration,
+        stored_level: Level,
+    ) -> Self {
         let (sender, inbox) = NodeSender::new();
         let registry = Registry::new();
         sender.refused_connections_metric().register(&registry);
@@ -229,7 +247,7 @@ impl World {
         };
         let genesis = config.shared().encode();
         let (publisher, published) = config_channel(config);
-        publisher.set_stored_level(published.max_level());
+        publisher.set_stored_level(stored_level);
         published.set_key_signer(Secrets::new([7; 32]).key_signer());
         let host = Host::new(node, MemoryLog::default(), NoIo, inbox, options);
         let store = Store::open(

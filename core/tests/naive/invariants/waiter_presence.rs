@@ -46,11 +46,12 @@ impl ClientPresence {
 impl WaitingClaim {
     /// When an offer ends. A conversion gets only one, which lasts longer while a client is there.
     pub(super) fn offer_ends(&self, now: u64, level: Level, boots: &[(NodeId, Boot)]) -> u64 {
-        if level >= Level::IN_TIME && self.converts.is_some() && self.callers.is_present(boots) {
+        let is_recorded = self.callers.is_recorded;
+        if is_recorded && self.converts.is_some() && self.callers.is_present(boots) {
             return self.waits_until.min(now + nanos(POSITION_RETENTION));
         }
         let comes_back = self.callers.returns || self.converts.is_some();
-        let is_probed = level >= Level::IN_TIME && !comes_back;
+        let is_probed = is_recorded && !comes_back;
         let is_measured = level >= Level::VERSION_0_3 && self.converts.is_none();
         let reserve = if is_measured { OFFER_RESERVE_MS } else { 0 };
         now + (reserve + if is_probed { ANSWER_MS } else { OFFER_MS }) * MS
@@ -136,6 +137,7 @@ impl Ledger {
                     .requests
                     .retain(|one| one.node != command_id.node);
                 waiting.callers.requests.push(command_id);
+                waiting.callers.is_recorded |= self.level >= Level::IN_TIME;
             }
         }
         if waiting.callers.are_away && is_back {
