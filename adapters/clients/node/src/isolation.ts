@@ -22,10 +22,14 @@ export const tests = ((globalThis as Record<symbol, unknown>)[Symbol.for("tenure
     isIsolated: Boolean(inherited),
 }) as { urls: Set<string>; isIsolated: boolean };
 
-/** The test server that an isolated client uses instead of its own servers: the one that was started last. */
+export function newestTestServer(): string | undefined {
+    return [...tests.urls].findLast((url) => url.includes("://"));
+}
+
+/** The test server that an isolated client uses instead of its own servers. */
 export function testServerFor({ ignoresIsolation, urls }: Settings): string | undefined {
     if (!tests.isIsolated || ignoresIsolation || urls.every((url) => tests.urls.has(url.origin))) return undefined;
-    return [...tests.urls].findLast((url) => url.includes("://"));
+    return newestTestServer();
 }
 
 /** Warns or throws if a test is about to use another server than a test server. */
@@ -34,8 +38,8 @@ export function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }
     const other = urls.find((url) => !tests.urls.has(url.origin));
     if (!other) return;
     const detail =
-        `a test's client is configured for ${other.origin}, not for a test server: call isolate() and ` +
-        "startServer() before the client is used, or use server.client(). If this is intended, set ignoreIsolation";
+        `a test's client is configured for ${other.origin}, not for a test server: use server.client(), or make ` +
+        "the client before startServer() and use it after isolate(). If this is intended, set ignoreIsolation";
     if (!tests.isIsolated) return log.warnOnce(detail);
     throw new TenureError("forbidden", detail, { problem: { ...REFUSAL, detail } });
 }

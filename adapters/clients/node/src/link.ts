@@ -1,4 +1,4 @@
-import { testServerFor } from "./isolation.js";
+import { newestTestServer, testServerFor } from "./isolation.js";
 import type { Lease } from "./lease.js";
 import type { Answer } from "./net/outcome.js";
 import type { Request } from "./net/request.js";
@@ -15,6 +15,8 @@ export class Link {
     readonly withdrawals: Withdrawals;
     readonly claims = new Set<Promise<Lease>>();
     readonly #settings: Settings;
+    /** A later client could have named the test server, so its address is a mistake. */
+    readonly #precedesTestServers = !newestTestServer();
 
     constructor(settings: Settings, transport = new Transport(settings)) {
         this.transport = transport;
@@ -24,7 +26,7 @@ export class Link {
 
     /** The link for the next call: in isolated tests, one to a test server. A grant stays with the link that got it. */
     get current(): Link {
-        const url = testServerFor(this.#settings);
+        const url = this.#precedesTestServers && testServerFor(this.#settings);
         if (!url || this.transport.closed.aborted) return this;
         const links = standIns.get(url) ?? new Map<Link, Link>();
         const standIn = links.get(this) ?? this.#standInAt(url);

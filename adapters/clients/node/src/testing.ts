@@ -52,9 +52,9 @@ export async function startServer({
 }
 
 /**
- * Keeps this thread, and its later workers and children, away from real clusters. Each client without `ignoreIsolation`
- * then uses the test server that it names, or else the one that was started last, even if the client was made earlier.
- * There it ignores variables and files. While no test server runs, it fails with `forbidden`.
+ * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
+ * ignores other variables and files. One that was made while no test server ran, as at an import, uses the newest one.
+ * Every other client without `ignoreIsolation` fails with `forbidden`.
  */
 export function isolate(): void {
     tests.isIsolated = true;

@@ -88,7 +88,7 @@ test("after `isolate`, only deliberate clients reach the cluster, also in worker
     await eval(probe);
     delete process.env.TENURE_API_KEY;
     console.log(String(spawnSync(process.env.TENURE || "tenure", ["ls"]).stderr));`;
-    const expected = /^forbidden,forbidden,real test,test,real test,test,unauthenticated .*isolated/;
+    const expected = /^forbidden,forbidden,real test,forbidden,real test,forbidden,unauthenticated .*isolated/;
     assert.match(await runProgram(program), expected);
 });
 

@@ -6,7 +6,8 @@ export declare const tests: {
     urls: Set<string>;
     isIsolated: boolean;
 };
-/** The test server that an isolated client uses instead of its own servers: the one that was started last. */
+export declare function newestTestServer(): string | undefined;
+/** The test server that an isolated client uses instead of its own servers. */
 export declare function testServerFor({ ignoresIsolation, urls }: Settings): string | undefined;
 /** Warns or throws if a test is about to use another server than a test server. */
 export declare function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }: Settings): void;

@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.tests = exports.BLOCKED = void 0;
+exports.newestTestServer = newestTestServer;
 exports.testServerFor = testServerFor;
 exports.checkIsolation = checkIsolation;
 const errors_js_1 = require("./errors.js");
@@ -21,11 +22,14 @@ exports.tests = (globalThis[Symbol.for("tenure.tests")] ??= {
     urls: new Set(inherited),
     isIsolated: Boolean(inherited),
 });
-/** The test server that an isolated client uses instead of its own servers: the one that was started last. */
+function newestTestServer() {
+    return [...exports.tests.urls].findLast((url) => url.includes("://"));
+}
+/** The test server that an isolated client uses instead of its own servers. */
 function testServerFor({ ignoresIsolation, urls }) {
     if (!exports.tests.isIsolated || ignoresIsolation || urls.every((url) => exports.tests.urls.has(url.origin)))
         return undefined;
-    return [...exports.tests.urls].findLast((url) => url.includes("://"));
+    return newestTestServer();
 }
 /** Warns or throws if a test is about to use another server than a test server. */
 function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }) {
@@ -34,8 +38,8 @@ function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }) {
     const other = urls.find((url) => !exports.tests.urls.has(url.origin));
     if (!other)
         return;
-    const detail = `a test's client is configured for ${other.origin}, not for a test server: call isolate() and ` +
-        "startServer() before the client is used, or use server.client(). If this is intended, set ignoreIsolation";
+    const detail = `a test's client is configured for ${other.origin}, not for a test server: use server.client(), or make ` +
+        "the client before startServer() and use it after isolate(). If this is intended, set ignoreIsolation";
     if (!exports.tests.isIsolated)
         return log.warnOnce(detail);
     throw new errors_js_1.TenureError("forbidden", detail, { problem: { ...REFUSAL, detail } });

@@ -14,6 +14,8 @@ class Link {
     withdrawals;
     claims = new Set();
     #settings;
+    /** A later client could have named the test server, so its address is a mistake. */
+    #precedesTestServers = !(0, isolation_js_1.newestTestServer)();
     constructor(settings, transport = new transport_js_1.Transport(settings)) {
         this.transport = transport;
         this.withdrawals = new withdrawals_js_1.Withdrawals(transport);
@@ -21,7 +23,7 @@ class Link {
     }
     /** The link for the next call: in isolated tests, one to a test server. A grant stays with the link that got it. */
     get current() {
-        const url = (0, isolation_js_1.testServerFor)(this.#settings);
+        const url = this.#precedesTestServers && (0, isolation_js_1.testServerFor)(this.#settings);
         if (!url || this.transport.closed.aborted)
             return this;
         const links = exports.standIns.get(url) ?? new Map();

@@ -17,8 +17,8 @@ export interface TestServer extends AsyncDisposable {
 /** Starts `tenure serve --dev` on a free port, with empty data, and waits until it is ready. */
 export declare function startServer({ program, }?: TestServerOptions): Promise<TestServer>;
 /**
- * Keeps this thread, and its later workers and children, away from real clusters. Each client without `ignoreIsolation`
- * then uses the test server that it names, or else the one that was started last, even if the client was made earlier.
- * There it ignores variables and files. While no test server runs, it fails with `forbidden`.
+ * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
+ * ignores other variables and files. One that was made while no test server ran, as at an import, uses the newest one.
+ * Every other client without `ignoreIsolation` fails with `forbidden`.
  */
 export declare function isolate(): void;

@@ -37,9 +37,9 @@ async function startServer({ program = process.env["TENURE"] || installedProgram
     }
 }
 /**
- * Keeps this thread, and its later workers and children, away from real clusters. Each client without `ignoreIsolation`
- * then uses the test server that it names, or else the one that was started last, even if the client was made earlier.
- * There it ignores variables and files. While no test server runs, it fails with `forbidden`.
+ * Keeps this thread, and its later workers and children, away from real clusters. A client of a running test server then
+ * ignores other variables and files. One that was made while no test server ran, as at an import, uses the newest one.
+ * Every other client without `ignoreIsolation` fails with `forbidden`.
  */
 function isolate() {
     isolation_js_1.tests.isIsolated = true;

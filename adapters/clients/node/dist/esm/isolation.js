@@ -13,10 +13,13 @@ export const tests = (globalThis[Symbol.for("tenure.tests")] ??= {
     urls: new Set(inherited),
     isIsolated: Boolean(inherited),
 });
+export function newestTestServer() {
+    return [...tests.urls].findLast((url) => url.includes("://"));
+}
 export function testServerFor({ ignoresIsolation, urls }) {
     if (!tests.isIsolated || ignoresIsolation || urls.every((url) => tests.urls.has(url.origin)))
         return undefined;
-    return [...tests.urls].findLast((url) => url.includes("://"));
+    return newestTestServer();
 }
 export function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }) {
     if (ignoresIsolation || (!tests.isIsolated && (hasAddressOption || tests.urls.size === 0)))
@@ -24,8 +27,8 @@ export function checkIsolation({ hasAddressOption, ignoresIsolation, urls, log }
     const other = urls.find((url) => !tests.urls.has(url.origin));
     if (!other)
         return;
-    const detail = `a test's client is configured for ${other.origin}, not for a test server: call isolate() and ` +
-        "startServer() before the client is used, or use server.client(). If this is intended, set ignoreIsolation";
+    const detail = `a test's client is configured for ${other.origin}, not for a test server: use server.client(), or make ` +
+        "the client before startServer() and use it after isolate(). If this is intended, set ignoreIsolation";
     if (!tests.isIsolated)
         return log.warnOnce(detail);
     throw new TenureError("forbidden", detail, { problem: { ...REFUSAL, detail } });

@@ -1,5 +1,5 @@
 var _a;
-import { testServerFor } from "./isolation.js";
+import { newestTestServer, testServerFor } from "./isolation.js";
 import { Transport } from "./net/transport.js";
 import { settingsOf } from "./settings/settings.js";
 import { Withdrawals } from "./withdrawals.js";
@@ -9,13 +9,14 @@ export class Link {
     withdrawals;
     claims = new Set();
     #settings;
+    #precedesTestServers = !newestTestServer();
     constructor(settings, transport = new Transport(settings)) {
         this.transport = transport;
         this.withdrawals = new Withdrawals(transport);
         this.#settings = settings;
     }
     get current() {
-        const url = testServerFor(this.#settings);
+        const url = this.#precedesTestServers && testServerFor(this.#settings);
         if (!url || this.transport.closed.aborted)
             return this;
         const links = standIns.get(url) ?? new Map();
