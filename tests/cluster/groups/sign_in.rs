@@ -89,3 +89,24 @@ fn a_key_from_a_second_group_works_in_all_zones_until_its_rule_is_removed() {
         );
     }
 }
+
+#[test]
+fn the_outage_of_a_group_neither_hides_bookings_nor_takes_a_permission() {
+    let mut groups = Groups::start(&["--require-keys"], 1);
+    groups.operate(HOME, "zone zoo locks=9");
+    let key = groups
+        .operate(HOME, "user add ann --allow lock+* --zone *")
+        .0;
+    let mut booking = groups.command(tenure(), HOME, "acquire cage --ttl 1h --zone zoo");
+    let booked = booking.env("TENURE_API_KEY", key.trim()).output();
+    assert!(booked.expect("it runs").status.success());
+    groups.operate(HOME, &format!("user trust ci {RULE}"));
+    groups.servers[PERTH].kill();
+    groups.restart(HOME); // it forgets the level of perth
+    groups.wait_until_ready(HOME);
+    let refused = groups.try_operate(HOME, "user allow ci lock+* --max-locks 5 --patience 1s");
+    assert!(!refused.status.success(), "{refused:?}");
+    assert!(text(&refused.stderr).contains("group perth"), "{refused:?}");
+    let warnings = groups.operate(HOME, "user rm ann --patience 1s").1;
+    assert!(warnings.contains("cage --zone zoo"), "{warnings}");
+}

@@ -32,6 +32,7 @@ with app.app_context():
         client_name="Tenure",
         client_secret=client_secret,
         redirect_uris=redirect_uris,
+        grant_types=["authorization_code"],
         response_types=["code"],
         scope=["openid", "email", "profile", "groups"],
         token_endpoint_auth_method="client_secret_basic",

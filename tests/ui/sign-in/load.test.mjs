@@ -46,7 +46,7 @@ test("the login page tells of a provider that is down, and works when it is back
   site.provider.isDown = true;
   const page = await open(browser, `${site.url}/ui?zone=shop`);
   await page.getByText("Sign-in is not available").waitFor();
-  await site.shell("tenure lock a -- true", { TENURE_API_KEY: site.adminKey });
+  await site.shell("tenure ls", { TENURE_API_KEY: site.adminKey }); // a lock would make the leader log the time, also in the later tests
   site.provider.isDown = false;
   await untilJobsSignIn();
   await button(page, "Try again").click();

@@ -79,7 +79,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
         return check_and_save(login, &servers.addresses(), &api_key, &file).await;
     }
     let key = match id_token::is_set() {
-        true => id_token::exchange(&servers).await?,
+        true => id_token::exchange_or_reuse(&servers).await?,
         false => browser::sign_in(&servers, !login.no_browser).await?,
     };
     if login.key_file.is_some() {

@@ -58,9 +58,21 @@ pub(crate) async fn visit_pages(
     service: &ServiceArgs,
     name: &str,
     query: &str,
+    visit: impl FnMut(&[Value]) -> Result<bool, Exit>,
+) -> Result<(), Exit> {
+    let list = format!("/v1/all-zones/{name}");
+    visit_pages_at(service, &list, name, query, visit).await
+}
+
+/// The same for the list at any path.
+pub(crate) async fn visit_pages_at(
+    service: &ServiceArgs,
+    list: &str,
+    name: &str,
+    query: &str,
     mut visit: impl FnMut(&[Value]) -> Result<bool, Exit>,
 ) -> Result<(), Exit> {
-    let first = format!("/v1/all-zones/{name}?limit={PAGE_MAX}{query}");
+    let first = format!("{list}?limit={PAGE_MAX}{query}");
     let mut path = first.clone();
     loop {
         let page = get_when_served(service, &path).await?;

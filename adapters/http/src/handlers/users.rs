@@ -308,11 +308,15 @@ pub(crate) async fn add_right(context: Context, fields: Box<RightParams>) -> Han
     };
     // This server's copy may lack a new zone.
     let may_need_level_7 = plan(config.shared()).map_or(true, |rule| rule.needs_sign_in_quota());
-    let has_level_7 = may_need_level_7 && {
+    let is_upgraded =
+        may_need_level_7 && context.state().config.stored_level() >= Level::VERSION_0_6;
+    let mut lagging_group = None;
+    if is_upgraded {
         let (shared, ..) = context.read_config(false).await?;
-        let checked = require_level(&context, &shared, Level::VERSION_0_6).await;
-        checked.is_ok()
-    };
+        lagging_group = require_level(&context, &shared, Level::VERSION_0_6)
+            .await
+            .err();
+    }
     let mut warnings = Vec::new();
     let allow = |shared: &SharedConfig| {
         let rule = plan(shared)?;
@@ -323,12 +327,27 @@ pub(crate) async fn add_right(context: Context, fields: Box<RightParams>) -> Han
                 describe_rule(shared, other)
             )
         }));
-        if has_level_7 && rule.needs_sign_in_quota() {
+        warnings.extend(
+            shared
+                .rights()
+                .rules_replacing_quota_of(&rule)
+                .map(|other| {
+                    format!(
+                        "those who sign in get the quota of {} instead",
+                        describe_rule(shared, other)
+                    )
+                }),
+        );
+        if is_upgraded && lagging_group.is_none() && rule.needs_sign_in_quota() {
             return Ok(Change::AllowSignIns(rule));
         }
-        warnings.extend(shared.rights().sign_in_user_excluded_from(&rule).map(|user| {
-            format!("below level 7, a quota keeps those who sign in as {user} from this permission: also give it to '{user}+*'")
-        }));
+        if let Some(user) = shared.rights().sign_in_user_excluded_from(&rule) {
+            // Otherwise the outage of a group would take the permission from these people for good.
+            lagging_group.take().map_or(Ok(()), Err)?;
+            warnings.push(format!(
+                "below level 7, a quota keeps those who sign in as {user} from this permission: also give it to '{user}+*'"
+            ));
+        }
         Ok(Change::Allow(rule))
     };
     let changed = context.change_and_respond(fields.by.clone(), allow).await;

@@ -391,6 +391,25 @@ fn a_quota_applies_to_each_signed_in_name_and_never_to_the_users_of_a_service() 
 }
 
 #[test]
+fn a_sign_out_needs_the_name_of_one_person() {
+    test(async {
+        let world = World::real().await;
+        trust(&world, "qa", "name_claim=sub").await;
+        for (typed, expected) in [
+            ("qa", "a user or a pattern"),
+            ("qa%2B*", "a user or a pattern"),
+            ("q%2Bann", "has no trust rule"),
+            ("qa%2Bann%2Btag", r#"["qa+ann%2Btag"]"#),
+            ("ann%252Btag", r#"["qa+ann%2Btag"]"#),
+            ("50%25", r#"["qa+50%25"]"#),
+        ] {
+            let answer = world.post(&format!("/v1/users/{typed}:sign-out")).await;
+            assert!(answer.text.contains(expected), "{typed}: {}", answer.text);
+        }
+    });
+}
+
+#[test]
 fn narrowing_warns_of_what_stays_wider() {
     test(async {
         let world = World::upgraded().await;
@@ -424,7 +443,7 @@ fn narrowing_warns_of_what_stays_wider() {
             ),
             (
                 "/v1/users/ci:allow?right=lock+a/1&max_locks=5".into(),
-                "null",
+                "get the quota of the permission 'lock a/*' of ci+*",
             ),
             ("/v1/users/ci:allow?right=lock+b/*".into(), "null"),
             ("/v1/users/ci:disallow?right=lock+b/*".into(), "null"),

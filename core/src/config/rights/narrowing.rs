@@ -45,6 +45,18 @@ impl Rights {
         })
     }
 
+    /// The rules for `USER+*` whose other quota those who sign in as the user of `rule` get instead.
+    pub fn rules_replacing_quota_of<'a>(
+        &'a self,
+        rule: &'a Rule,
+    ) -> impl Iterator<Item = &'a Rule> {
+        self.rules_including(rule).filter(move |other| {
+            other.delegating_service() == Some(&rule.user)
+                && other.right.quota != rule.right.quota
+                && self.has_trust_rule_for(&rule.user)
+        })
+    }
+
     /// The other trust rules of a user whose conditions hold for each token that `rule` admits.
     pub fn trust_rules_including<'a>(
         &'a self,

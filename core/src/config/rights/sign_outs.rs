@@ -42,6 +42,27 @@ pub enum SignOutError {
         "the trust rules have several issuers or name claims: write USER+NAME, as views show it"
     )]
     Ambiguous,
+    /// A sign-out would end nothing.
+    #[error(
+        "this is a user or a pattern: write USER+NAME, or end all its sign-ins with `tenure user untrust`"
+    )]
+    NotOneName,
+    /// The text before the first `+` is mistyped, or belongs to the name.
+    #[error("the user before the + has no trust rule: write USER+NAME, as views show it")]
+    UnknownUser,
+}
+
+/// The form in which views show a name. The text may have that form already.
+fn normalize_name(text: &str) -> String {
+    let mut parts = text.split('%');
+    let mut name = escape_name(parts.next().unwrap_or_default());
+    for part in parts {
+        let digits = part.as_bytes().get(..2);
+        let is_escape = digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+        name += if is_escape { "%" } else { "%25" };
+        name += &escape_name(part);
+    }
+    name
 }
 
 impl Indexed for SignOut {
@@ -101,8 +122,13 @@ impl Rights {
         });
         let first = self.trust_rules.first().ok_or(SignOutError::NoTrustRule)?;
         let (rule, name) = qualified.unwrap_or((first, text));
-        // Views show names with their escapes.
-        let name = Vec::from_iter(name.split('%').map(escape_name)).join("%");
+        if name.ends_with('*') || qualified.is_none() && self.has_trust_rule_for(name) {
+            return Err(SignOutError::NotOneName);
+        }
+        if qualified.is_none() && name.contains('+') {
+            return Err(SignOutError::UnknownUser);
+        }
+        let name = normalize_name(name);
         let mut record = SignOut {
             name_hash: hash_name(&name),
             name,

@@ -64,7 +64,7 @@ fn time_since_expiry(token: &str) -> Option<Duration> {
     clock::since_1970().checked_sub(Duration::from_secs(times.exp))
 }
 
-pub(crate) async fn exchange(servers: &LoginServers) -> Result<SignedKeyBody, Exit> {
+pub(super) async fn exchange(servers: &LoginServers) -> Result<SignedKeyBody, Exit> {
     let token = read()?;
     let keys = servers.exchange(&[("id_token", &token)]).await;
     let keys = keys.map_err(|mut exit| {
@@ -79,39 +79,30 @@ pub(crate) async fn exchange(servers: &LoginServers) -> Result<SignedKeyBody, Ex
     servers.warn_of_plain_text(keys.and_then(only_key))
 }
 
-/// A new key if the token still gets one, so that changes of the rules count. Otherwise that of an earlier command.
-fn obtain_key(servers: &mut LoginServers) -> Result<Renewal, Exit> {
+/// A new key while the token is valid, so that changes of the rules count. After that, the key of an earlier command.
+pub(crate) async fn exchange_or_reuse(servers: &LoginServers) -> Result<SignedKeyBody, Exit> {
     let token = read()?;
     let file = JobKeyFile::new(&token, servers);
-    let earlier = match file.read() {
-        Some(key) if time_since_expiry(&token).is_some() => return Ok(renewal_of(&key)),
-        earlier => earlier,
-    };
+    if let Some(earlier) = time_since_expiry(&token).and_then(|_| file.read()) {
+        return Ok(earlier.into_body());
+    }
+    let key = exchange(servers).await?;
+    file.write(&JobKey::of(&key));
+    Ok(key)
+}
+
+/// If the sign-in fails, the key of an earlier command may still work.
+fn obtain_key(servers: &mut LoginServers) -> Result<Renewal, Exit> {
+    let earlier = JobKeyFile::new(&read()?, servers).read();
     if earlier.is_some() {
         servers.patience = Some(Duration::ZERO);
     }
-    match block_on(exchange(servers))? {
-        Ok(SignedKeyBody {
-            user,
-            api_key,
-            remaining_ms,
-            ..
-        }) => {
-            let renewal = Renewal::new(&user, &api_key, remaining_ms);
-            file.write(&JobKey { user, api_key });
-            Ok(renewal)
-        }
-        Err(exit) => {
-            let earlier = earlier.filter(|_| exit.code != Code::Usage);
-            Ok(renewal_of(
-                &earlier.or_else(|| saved_key(servers)).ok_or(exit)?,
-            ))
-        }
-    }
-}
-
-fn renewal_of(key: &JobKey) -> Renewal {
-    Renewal::new(&key.user, &key.api_key, clock::millis(key.time_left()))
+    let key = block_on(exchange_or_reuse(servers))?.or_else(|exit| {
+        let earlier = earlier.filter(|_| exit.code != Code::Usage);
+        let earlier = earlier.or_else(|| saved_key(servers));
+        earlier.map(JobKey::into_body).ok_or(exit)
+    })?;
+    Ok(Renewal::new(&key.user, &key.api_key, key.remaining_ms))
 }
 
 /// Signs in for one command, and returns the settings of `sources` with the new key.
@@ -149,6 +140,7 @@ fn saved_key(servers: &LoginServers) -> Option<JobKey> {
     let user = servers.user.as_deref().unwrap_or(saved.split_once(' ')?.1);
     (fingerprint(user, api_key)? == saved).then(|| JobKey {
         user: user.to_owned(),
+        name: user.to_owned(),
         api_key: api_key.to_owned(),
     })
 }

@@ -15,12 +15,14 @@ use std::{env, fs};
 use tenure_core::base::hex::to_hex;
 use tenure_core::config::SignedKey;
 use tenure_rt::clock;
+use tenure_server::bodies::SignedKeyBody;
 
 const SUFFIX: &str = ".job-key";
 
 #[derive(Deserialize, Serialize)]
 pub(super) struct JobKey {
     pub(super) user: String,
+    pub(super) name: String,
     pub(super) api_key: String,
 }
 
@@ -39,6 +41,23 @@ fn folders() -> impl Iterator<Item = PathBuf> {
 }
 
 impl JobKey {
+    pub(super) fn of(key: &SignedKeyBody) -> Self {
+        Self {
+            user: key.user.clone(),
+            name: key.name.clone(),
+            api_key: key.api_key.clone(),
+        }
+    }
+
+    pub(super) fn into_body(self) -> SignedKeyBody {
+        SignedKeyBody {
+            remaining_ms: clock::millis(self.time_left()),
+            user: self.user,
+            name: self.name,
+            api_key: self.api_key,
+        }
+    }
+
     /// Zero once the key has expired.
     pub(super) fn time_left(&self) -> Duration {
         let expiry = SignedKey::parse(&self.api_key).map(|key| key.expires());

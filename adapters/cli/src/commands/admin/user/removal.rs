@@ -5,14 +5,17 @@ use crate::args::ServiceArgs;
 use crate::commands::admin::config_change::{
     format_config_change, print_config_change, send_config_change,
 };
-use crate::connect::all_zones::visit_pages;
-use crate::connect::waiting_claims::{WaitingClaim, visible_zones, visit_waiting_claims};
+use crate::connect::all_zones::{get_when_served, visit_pages_at};
+use crate::connect::http::percent_encode;
+use crate::connect::waiting_claims::{WaitingClaim, visit_waiting_claims};
 use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
-use crate::output::exit::Exit;
+use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_json_lock_name;
 use crate::output::print::print_line;
-use crate::output::response_reader::{read_body, safe_json_text};
+use crate::output::response_reader::read_body;
+use serde::Deserialize;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_core::config::TrustRuleId;
@@ -45,7 +48,8 @@ pub(super) async fn sign_out(name: &str, service: &ServiceArgs) -> Result<(), Ex
     ))?;
     let is_signed_out = |user: &str| names.iter().any(|name| name == user);
     let cancelled = waiting.report_cancelled(|claim| is_signed_out(&claim.user));
-    if cancelled + warn_of_grants(is_signed_out, "signed out", service).await == 0 {
+    let held = warn_of_grants(is_signed_out, "signed out", service).await;
+    if waiting.is_complete && cancelled == 0 && held == Some(0) {
         eprintln!(
             "tenure: no lock or waiting claim has this name. Its spelling and case must be those of `tenure history`"
         );
@@ -73,19 +77,18 @@ struct SignedInClaims {
 impl SignedInClaims {
     async fn read(service: &ServiceArgs) -> Self {
         let mut claims = Vec::new();
-        let read_all = async {
-            for zone in visible_zones(service).await? {
-                let keep = |claim: WaitingClaim| {
-                    claims.extend(claim.user.contains('+').then(|| (zone.clone(), claim)))
-                };
-                visit_waiting_claims(service, &zone, "", keep).await?;
-            }
-            Ok::<_, Exit>(())
+        let read_zone = async |zone: &str| {
+            let keep = |claim: WaitingClaim| {
+                claims.extend(claim.user.contains('+').then(|| (zone.to_owned(), claim)))
+            };
+            let reading = Box::pin(visit_waiting_claims(service, zone, "", keep));
+            let result = clock::timeout(LISTING_TIMEOUT, reading).await;
+            result.unwrap_or_else(|| Err(Exit::new(Code::NoService, "no answer")))
         };
-        let result = clock::timeout(LISTING_TIMEOUT, Box::pin(read_all)).await;
+        let is_complete = visit_reachable_zones(service, read_zone).await.is_ok();
         Self {
             claims,
-            is_complete: matches!(result, Some(Ok(()))),
+            is_complete,
         }
     }
 
@@ -110,39 +113,73 @@ impl SignedInClaims {
     }
 }
 
-/// Returns the number of grants.
+/// Returns the first error. After a failure, it skips the other zones of that group.
+async fn visit_reachable_zones(
+    service: &ServiceArgs,
+    mut visit: impl AsyncFnMut(&str) -> Result<(), Exit>,
+) -> Result<(), Exit> {
+    #[derive(Deserialize)]
+    struct Zones {
+        zones: Vec<Zone>,
+    }
+    #[derive(Deserialize)]
+    struct Zone {
+        name: String,
+        group: Option<String>,
+    }
+    let listed: Zones = read_body(&get_when_served(service, "/v1/zones").await?)?;
+    let mut failed_groups = BTreeSet::new();
+    let mut result = Ok(());
+    for zone in listed.zones {
+        if !failed_groups.contains(&zone.group)
+            && let Err(exit) = visit(&zone.name).await
+        {
+            failed_groups.insert(zone.group);
+            result = result.and(Err(exit));
+        }
+    }
+    result
+}
+
+/// Returns the number of grants, if all zones can be read.
 async fn warn_of_grants(
     is_meant: impl Fn(&str) -> bool,
     reason: &str,
     service: &ServiceArgs,
-) -> usize {
+) -> Option<usize> {
     let mut count = 0;
-    let listed = visit_pages(service, "locks", "", |rows| {
-        for row in rows {
-            let lock: LockBody = read_body(row)?;
-            for held in lock.holders.iter().filter(|held| is_meant(&held.user)) {
-                warn_of_grant(&lock.lock, held, &safe_json_text(&row["zone"]), reason);
-                count += 1;
+    let read_zone = async |zone: &str| {
+        let list = format!("/v1/zones/{}/locks", percent_encode(zone));
+        visit_pages_at(service, &list, "locks", "", |rows| {
+            for row in rows {
+                let lock: LockBody = read_body(row)?;
+                for held in lock.holders.iter().filter(|held| is_meant(&held.user)) {
+                    warn_of_grant(&lock.lock, held, zone, reason);
+                    count += 1;
+                }
             }
-        }
-        Ok(true)
-    });
-    if let Err(exit) = listed.await {
+            Ok(true)
+        })
+        .await
+    };
+    if let Err(exit) = visit_reachable_zones(service, read_zone).await {
         eprintln!(
             "tenure: warning: the access has ended, but locks may still be held. They cannot be listed: {exit}"
         );
+        return None;
     }
-    count
+    Some(count)
 }
 
 fn warn_of_grant(lock: &str, held: &HolderBody, zone: &str, reason: &str) {
     let left = held.remaining_ms.map(format_duration);
     eprintln!(
-        "tenure: warning: {} still holds {} {}. To free it: tenure force-unlock {} --zone {zone} --fence {} --reason '{reason}'",
+        "tenure: warning: {} still holds {} {}. To free it: tenure force-unlock {} --zone {} --fence {} --reason '{reason}'",
         terminal_safe_text(&*held.user),
         format_json_lock_name(lock),
         left.map_or_else(|| "without an end".to_owned(), |time| format!("for {time}")),
         quote(lock),
+        terminal_safe_text(zone),
         held.fence
     );
 }
