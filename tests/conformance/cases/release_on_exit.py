@@ -192,6 +192,27 @@ async def release_on_exit_outlasts_its_server_and_ends_a_grant_at_sigterm(s: Sce
     await check_signal_frees(s, driver, signal.SIGTERM, s.name)
 
 
+@lengthy
+@http_only
+@timed
+async def release_on_exit_follows_its_zone_to_another_group(s: Scene) -> None:
+    """No renewal is due, so only the refusal to attach names the zone's owner."""
+    home = await s.own_cluster()
+    await home.ask("PUT /v1/zones/shop")
+    perth = await home.add_group("perth")
+    driver = await s.own_driver()
+    client = await s.client_in(driver, urls=home.urls, zone="shop", discovery=None)
+    lock = await attached_lock(client, s.name)
+
+    await home.move("shop", "perth")
+    await wait_until_attached(lock, wanted=False)
+    await wait_until_attached(lock)
+    assert not warnings_of(driver)
+    driver.program.process.kill()
+    async with asyncio.timeout(STEP_SECONDS):
+        await perth.ask(f"POST /v1/zones/shop/locks/{s.name}", ttl=LONG, wait=LONG)
+
+
 @heavy
 @http_only
 @needs("haproxy")

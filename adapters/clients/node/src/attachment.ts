@@ -29,6 +29,7 @@ export class Attachment {
     readonly #waitOptions = { signals: [this.#stopper.signal], background: true };
     /** The servers that would refuse again, and why. */
     readonly #refusals = new Map<Server, string>();
+    #witness: Witness | undefined;
     #endFirstAttempt!: () => void;
 
     constructor(lease: Lease) {
@@ -44,6 +45,7 @@ export class Attachment {
     stop(): void {
         this.isOpen = false;
         this.#stopper.abort();
+        this.#witness?.reset(); // the process may exit before the wait ends
     }
 
     async #keepAttached(): Promise<void> {
@@ -51,15 +53,19 @@ export class Attachment {
         if (!isMainThread || "deno" in process.versions || "bun" in process.versions)
             return this.#warn("a worker thread, Deno or Bun may close its connection", "use Node.js's main thread");
         const { directory } = this.#lease.transport;
+        let wasOpen = false;
         for (let pause = PAUSE_MS.least; ; pause = Math.min(2 * pause, PAUSE_MS.most)) {
             const began = now();
-            let hasOpened = false;
-            for (const server of directory.all)
-                if (!this.#refusals.has(server) && (await this.#tryAt(server))) hasOpened = true;
+            const servers = directory.all;
+            for (const server of servers)
+                if (!this.#refusals.has(server) && (await this.#tryAt(server))) wasOpen = true;
+            // A refusal may have named the zone's owner.
+            const hasTriedAll = directory.all.every((server) => servers.includes(server));
+            const haveAllRefused = directory.all.every((server) => this.#refusals.has(server));
             const [cause] = this.#refusals.values();
-            if (cause && !hasOpened) this.#warn(cause, SERVER_ADVICE);
+            if (cause && (haveAllRefused || (hasTriedAll && !wasOpen))) this.#warn(cause, SERVER_ADVICE);
             this.#endFirstAttempt();
-            if (directory.all.every((server) => this.#refusals.has(server))) return;
+            if (haveAllRefused) return;
             if (now() - began > PAUSE_MS.most) pause = PAUSE_MS.least;
             await within(pause * (0.5 + Math.random() / 2), [], this.#waitOptions);
         }
@@ -69,6 +75,7 @@ export class Attachment {
     async #tryAt(server: Server): Promise<boolean> {
         try {
             await this.#stayAttachedTo(server);
+            this.#refusals.clear(); // the zone may have moved to a server that has refused
             return true;
         } catch (error) {
             if (hasCode(error, "not-held")) this.stop();
@@ -86,7 +93,7 @@ export class Attachment {
         if (server.isProxied) throw new TenureError("unsupported", "a forward proxy is in the way");
         if (server.place.group) await checkReady(server, server.place.group, this.#stopper.signal);
         const path = transport.pathOf(withNamesInQuery(`${lockPath(grant.lock)}:attach`));
-        const witness = new Witness(terms.atLeast ? { at_least: span(terms.atLeast) } : {});
+        const witness = (this.#witness = new Witness(terms.atLeast ? { at_least: span(terms.atLeast) } : {}));
         const exchange = server.send(
             { method: "POST", path, headers: { "lock-token": grant.token }, background: true },
             (route, outgoing) => witness.transmit(route, outgoing),
@@ -95,6 +102,7 @@ export class Attachment {
         try {
             const incoming = await within(CHECK_MS.answer, [exchange.answer], this.#waitOptions);
             if (!incoming) throw new Error("no answer");
+            transport.directory.onAnswer(server, incoming, {});
             if (!witness.ended) {
                 const outcome = outcomeOf(incoming, now(), {});
                 throw outcome.kind === "refusal" ? refusal(outcome.problem) : new Error(`status ${incoming.status}`);

@@ -93,6 +93,17 @@ for (const hasTls of [false, true]) {
         assert.equal(await runProgram(program), "true\n");
         assert.equal(await (await nextAttempt()).end, "close");
     });
+
+    test(`\`close\` resets the connection even if the process exits at once, ${kind}`, async (t) => {
+        const { settings, nextAttempt } = await serve(t, open, hasTls);
+        const program = `
+        const client = new tenure.Client(${JSON.stringify({ ...settings, ca: settings.ca?.toString() })});
+        console.log((await client.lock("a", { releaseOnExit: true })).attached);
+        client.close();
+        process.exit();`;
+        assert.equal(await runProgram(program), "true\n");
+        assert.equal(await (await nextAttempt()).end, "reset");
+    });
 }
 
 test("a silent server does not fail the claim, and a cancelled claim is withdrawn", async (t) => {

@@ -26,6 +26,7 @@ class Attachment {
     #waitOptions = { signals: [this.#stopper.signal], background: true };
     /** The servers that would refuse again, and why. */
     #refusals = new Map();
+    #witness;
     #endFirstAttempt;
     constructor(lease) {
         this.#lease = lease;
@@ -39,23 +40,28 @@ class Attachment {
     stop() {
         this.isOpen = false;
         this.#stopper.abort();
+        this.#witness?.reset(); // the process may exit before the wait ends
     }
     async #keepAttached() {
         // The end of a worker closes its sockets, while the other threads go on.
         if (!node_worker_threads_1.isMainThread || "deno" in process.versions || "bun" in process.versions)
             return this.#warn("a worker thread, Deno or Bun may close its connection", "use Node.js's main thread");
         const { directory } = this.#lease.transport;
+        let wasOpen = false;
         for (let pause = PAUSE_MS.least;; pause = Math.min(2 * pause, PAUSE_MS.most)) {
             const began = (0, time_js_1.now)();
-            let hasOpened = false;
-            for (const server of directory.all)
+            const servers = directory.all;
+            for (const server of servers)
                 if (!this.#refusals.has(server) && (await this.#tryAt(server)))
-                    hasOpened = true;
+                    wasOpen = true;
+            // A refusal may have named the zone's owner.
+            const hasTriedAll = directory.all.every((server) => servers.includes(server));
+            const haveAllRefused = directory.all.every((server) => this.#refusals.has(server));
             const [cause] = this.#refusals.values();
-            if (cause && !hasOpened)
+            if (cause && (haveAllRefused || (hasTriedAll && !wasOpen)))
                 this.#warn(cause, SERVER_ADVICE);
             this.#endFirstAttempt();
-            if (directory.all.every((server) => this.#refusals.has(server)))
+            if (haveAllRefused)
                 return;
             if ((0, time_js_1.now)() - began > PAUSE_MS.most)
                 pause = PAUSE_MS.least;
@@ -66,6 +72,7 @@ class Attachment {
     async #tryAt(server) {
         try {
             await this.#stayAttachedTo(server);
+            this.#refusals.clear(); // the zone may have moved to a server that has refused
             return true;
         }
         catch (error) {
@@ -87,13 +94,14 @@ class Attachment {
         if (server.place.group)
             await (0, readiness_js_1.checkReady)(server, server.place.group, this.#stopper.signal);
         const path = transport.pathOf((0, paths_js_1.withNamesInQuery)(`${(0, names_js_1.lockPath)(grant.lock)}:attach`));
-        const witness = new witness_js_1.Witness(terms.atLeast ? { at_least: (0, time_js_1.span)(terms.atLeast) } : {});
+        const witness = (this.#witness = new witness_js_1.Witness(terms.atLeast ? { at_least: (0, time_js_1.span)(terms.atLeast) } : {}));
         const exchange = server.send({ method: "POST", path, headers: { "lock-token": grant.token }, background: true }, (route, outgoing) => witness.transmit(route, outgoing));
         exchange.answer.catch(() => { }); // the wait may end first
         try {
             const incoming = await (0, abort_js_1.within)(readiness_js_1.CHECK_MS.answer, [exchange.answer], this.#waitOptions);
             if (!incoming)
                 throw new Error("no answer");
+            transport.directory.onAnswer(server, incoming, {});
             if (!witness.ended) {
                 const outcome = (0, outcome_js_1.outcomeOf)(incoming, (0, time_js_1.now)(), {});
                 throw outcome.kind === "refusal" ? (0, errors_js_1.refusal)(outcome.problem) : new Error(`status ${incoming.status}`);

@@ -17,6 +17,7 @@ export class Attachment {
     #stopper = new AbortController();
     #waitOptions = { signals: [this.#stopper.signal], background: true };
     #refusals = new Map();
+    #witness;
     #endFirstAttempt;
     constructor(lease) {
         this.#lease = lease;
@@ -30,22 +31,26 @@ export class Attachment {
     stop() {
         this.isOpen = false;
         this.#stopper.abort();
+        this.#witness?.reset();
     }
     async #keepAttached() {
         if (!isMainThread || "deno" in process.versions || "bun" in process.versions)
             return this.#warn("a worker thread, Deno or Bun may close its connection", "use Node.js's main thread");
         const { directory } = this.#lease.transport;
+        let wasOpen = false;
         for (let pause = PAUSE_MS.least;; pause = Math.min(2 * pause, PAUSE_MS.most)) {
             const began = now();
-            let hasOpened = false;
-            for (const server of directory.all)
+            const servers = directory.all;
+            for (const server of servers)
                 if (!this.#refusals.has(server) && (await this.#tryAt(server)))
-                    hasOpened = true;
+                    wasOpen = true;
+            const hasTriedAll = directory.all.every((server) => servers.includes(server));
+            const haveAllRefused = directory.all.every((server) => this.#refusals.has(server));
             const [cause] = this.#refusals.values();
-            if (cause && !hasOpened)
+            if (cause && (haveAllRefused || (hasTriedAll && !wasOpen)))
                 this.#warn(cause, SERVER_ADVICE);
             this.#endFirstAttempt();
-            if (directory.all.every((server) => this.#refusals.has(server)))
+            if (haveAllRefused)
                 return;
             if (now() - began > PAUSE_MS.most)
                 pause = PAUSE_MS.least;
@@ -55,6 +60,7 @@ export class Attachment {
     async #tryAt(server) {
         try {
             await this.#stayAttachedTo(server);
+            this.#refusals.clear();
             return true;
         }
         catch (error) {
@@ -75,13 +81,14 @@ export class Attachment {
         if (server.place.group)
             await checkReady(server, server.place.group, this.#stopper.signal);
         const path = transport.pathOf(withNamesInQuery(`${lockPath(grant.lock)}:attach`));
-        const witness = new Witness(terms.atLeast ? { at_least: span(terms.atLeast) } : {});
+        const witness = (this.#witness = new Witness(terms.atLeast ? { at_least: span(terms.atLeast) } : {}));
         const exchange = server.send({ method: "POST", path, headers: { "lock-token": grant.token }, background: true }, (route, outgoing) => witness.transmit(route, outgoing));
         exchange.answer.catch(() => { });
         try {
             const incoming = await within(CHECK_MS.answer, [exchange.answer], this.#waitOptions);
             if (!incoming)
                 throw new Error("no answer");
+            transport.directory.onAnswer(server, incoming, {});
             if (!witness.ended) {
                 const outcome = outcomeOf(incoming, now(), {});
                 throw outcome.kind === "refusal" ? refusal(outcome.problem) : new Error(`status ${incoming.status}`);

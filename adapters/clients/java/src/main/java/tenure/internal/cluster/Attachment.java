@@ -6,6 +6,7 @@ import static tenure.internal.base.Time.SECOND;
 import java.io.IOException;
 import java.util.EnumSet;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -72,10 +73,12 @@ public final class Attachment {
         while (!closed.isDone()) {
             long began = Time.now();
             Set<Result> results = EnumSet.noneOf(Result.class);
-            for (Server server : transport.directory().all(request)) {
+            List<Server> servers = transport.directory().all(request);
+            for (Server server : servers) {
                 results.add(closed.isDone() ? Result.RETRY : attempt(server));
             }
-            if (!results.contains(Result.RETRY)) {
+            // A refusal may have named the zone's owner.
+            if (!results.contains(Result.RETRY) && servers.containsAll(transport.directory().all(request))) {
                 transport.warnOfPlainLease(refusal);
                 return;
             }
@@ -121,6 +124,7 @@ public final class Attachment {
     private Result attach(Server server, AttachmentSocket connection) throws IOException {
         connection.setSoTimeout((int) (TIMEOUT / MILLISECOND));
         Response response = server.endpoint().attach(connection, address -> toMessage(server, address));
+        transport.directory().learnOwner(server, response);
         if (response.status() != 200) {
             return onRefusal(response);
         }
