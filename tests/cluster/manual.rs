@@ -263,6 +263,7 @@ fn every_example_with_the_command_line_runs() {
         let mut others = blocks();
         others.retain(|block| !block.contains("$ kubectl ")); // `tests/packaging` runs these
         others.retain(|block| !block.contains("tenure user trust ")); // and `tests/ui/sign-in` these
+        others.retain(|block| !block.contains("tenure user sign-out "));
         others.retain(|block| !restores::is_about_backups(block));
         others.retain(|block| !commands(block).is_empty() && !ran.contains(block));
         assert!(others.is_empty(), "no test runs {others:#?}");

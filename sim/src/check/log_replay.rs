@@ -277,6 +277,12 @@ impl LogReplay {
         }
     }
 
+    fn on_new_leader(&mut self, before: ClusterTime) {
+        self.locks.on_new_leader(before, self.stamp);
+        self.lease_ends.on_new_leader();
+        self.offers.on_new_leader(self.stamp);
+    }
+
     fn apply(
         &mut self,
         slot: Slot,
@@ -308,9 +314,7 @@ impl LogReplay {
             self.last_change = ChangeId::new(slot.get());
         }
         if entry.kind() == EntryKind::LeaderStart {
-            self.locks.on_new_leader(before, self.stamp);
-            self.lease_ends.on_new_leader();
-            self.offers.on_new_leader(self.stamp);
+            self.on_new_leader(before);
         }
         self.record_extended_offers();
         let commands = decode_commands(entry, errors);

@@ -157,6 +157,16 @@ test("the guide's proxy names the person, whatever the browser claims", async ()
   assert.equal((await site.lock("staging/8")).holders[0].user, "portal+ann");
 });
 
+test("the manual's sign-out ends a person's key, who can then sign in again", async () => {
+  const page = await dashboard();
+  await signIn(page, "ann");
+  await showsUser(page, "testers+ann@acme.example");
+  await site.configure(example("When access ends", "sh"));
+  await button(page, "Sign in").click();
+  await showsUser(page, "testers+ann@acme.example");
+  await page.close();
+});
+
 test("the provider's outage spares who is signed in, and the removal of the rule does not", async () => {
   const page = await dashboard();
   await signIn(page, "ann");

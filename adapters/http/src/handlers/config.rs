@@ -20,7 +20,7 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::base::value_parsers::{Address, ParsedDuration};
 use tenure_core::config::{
     Access, AppliedChange, Change, Enforcement, HOME_NAME, Invite, Member, Membership, PlannedRole,
-    Policy, Quota, Retention, Role, SharedConfig, TrustRule, Zone,
+    Policy, Quota, Retention, Role, SharedConfig, SignOut, TrustRule, Zone,
 };
 use tenure_core::node::input::Query;
 use tenure_core::node::output::Reply;
@@ -326,6 +326,13 @@ impl<'a> ChangeBody<'a> {
         }
     }
 
+    fn from_sign_out(record: &'a SignOut) -> Self {
+        Self::SignOut {
+            name: record.name(),
+            issuer: record.issuer(),
+        }
+    }
+
     fn from_change(shared: &'a SharedConfig, change: &'a Change) -> Self {
         match *change {
             Change::Member(ref member) => Self::Member(MemberBody::of(member)),
@@ -384,10 +391,7 @@ impl<'a> ChangeBody<'a> {
             Change::RemoveApiKey { ref user, .. } => Self::RemoveApiKey { user },
             Change::Trust(ref rule) => Self::from_trust_rule(rule),
             Change::Untrust(id) => Self::Untrust { id: id.to_string() },
-            Change::SignOut(ref record) => Self::SignOut {
-                name: record.name(),
-                issuer: record.issuer(),
-            },
+            Change::SignOut(ref record) => Self::from_sign_out(record),
             Change::Allow(ref rule) | Change::AllowSignIns(ref rule) => {
                 Self::Allow(RuleBody::of(shared, rule))
             }

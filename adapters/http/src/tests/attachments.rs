@@ -163,6 +163,7 @@ fn a_lock_delay_and_a_minimum_time_outlast_the_holder() {
         ("&lock_delay=1m", "", "delayed"),
         ("", "at_least=1m&", "delayed"),
         ("&lock_delay=1m", "at_least=1m&", "held"),
+        ("&lock_delay=1m", "at_least=1s&", "delayed"),
     ] {
         test(async {
             let site = Site::with_holder(of_claim).await;
@@ -174,6 +175,23 @@ fn a_lock_delay_and_a_minimum_time_outlast_the_holder() {
             site.wait_for_state(state).await;
         });
     }
+}
+
+#[test]
+fn a_close_after_a_release_keeps_its_minimum_time() {
+    test(async {
+        let site = Site::with_holder("&lock_delay=1ms").await;
+        let socket = site.attach().await;
+        let token = format!("Lock-Token: {}", site.token);
+        let release = format!("{LOCK}?at_least=1m");
+        let released = site
+            .world
+            .request(Method::DELETE, &release, &[&token], "")
+            .await;
+        assert_eq!(released.status, 200);
+        close(socket).await;
+        assert!(!site.is_granted_within("300ms").await);
+    });
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use super::{ClientRequest, Proof};
 use crate::protocol::command::{Cause, Force};
 use crate::protocol::key::KeyKind;
+use core::time::Duration;
 
 /// What may keep a lock closed after its holder's death.
 #[derive(Clone, Copy, Debug, Default)]
@@ -15,23 +16,27 @@ pub struct ExitTerms {
     pub lock_delay_ms: u64,
 }
 
+impl ExitTerms {
+    /// A release would skip the lock delay, although the holder's writes may be on their way. Forcing ignores
+    /// a minimum time, so it must wait for the end of that.
+    pub const fn needs_forcing(self) -> bool {
+        self.lock_delay_ms > 0
+    }
+
+    /// Zero if there is none.
+    pub const fn minimum_time_left(self) -> Duration {
+        Duration::from_millis(self.at_least_ms.saturating_sub(self.held_ms))
+    }
+}
+
 impl ClientRequest {
-    /// The request that ends such a grant. `None` if only the end of its lease keeps both of its terms.
-    pub fn for_holder_exit(proof: Proof, terms: ExitTerms) -> Option<Self> {
-        let ExitTerms { at_least_ms, .. } = terms;
+    /// The request that ends such a grant.
+    pub fn for_holder_exit(proof: Proof, terms: ExitTerms) -> Self {
         if proof.key.kind() == KeyKind::Channel {
             // The item may be what killed its worker.
-            return Some(Self::fail_attempt(
-                proof,
-                None,
-                "the worker's connection ended".into(),
-            ));
-        }
-        match (terms.held_ms < at_least_ms, terms.lock_delay_ms > 0) {
-            (false, false) => Some(Self::Release { proof, all: true }),
-            (true, false) => Some(Self::ReleaseAtLeast { proof, at_least_ms }),
-            // A release would skip the delay, although the holder's writes may be on their way.
-            (false, true) => Some(Self::Force(Force {
+            Self::fail_attempt(proof, None, "the worker's connection ended".into())
+        } else if terms.needs_forcing() {
+            Self::Force(Force {
                 key: proof.key,
                 fence: proof.fence,
                 after_ms: None,
@@ -39,8 +44,12 @@ impl ClientRequest {
                     by: "server".into(),
                     reason: "the holder's process has ended".into(),
                 },
-            })),
-            (true, true) => None,
+            })
+        } else if terms.minimum_time_left().is_zero() {
+            Self::Release { proof, all: true }
+        } else {
+            let at_least_ms = terms.at_least_ms;
+            Self::ReleaseAtLeast { proof, at_least_ms }
         }
     }
 }

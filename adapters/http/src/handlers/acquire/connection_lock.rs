@@ -185,7 +185,7 @@ impl ConnectionLock {
         }
         if matches!(heartbeat, Heartbeat::EmptyLines) && self.context.has_client_hung_up() {
             let request = ClientRequest::for_holder_exit(self.proof.clone(), ExitTerms::default());
-            request.into_iter().for_each(|request| self.end_by(request));
+            self.end_by(request);
         }
     }
 

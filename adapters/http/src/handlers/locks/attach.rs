@@ -13,6 +13,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::value_parsers::ParsedDuration;
+use tenure_core::config::Config;
 use tenure_core::node::input::{ClientRequest, ExitTerms, Proof, Query};
 use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
@@ -124,22 +125,37 @@ async fn witness_exit(
     select! { biased;
         () = lines.closed() => {}
         () = check_repeatedly => return,
-        () = wait_until_drained(&context) => return,
+        () = wait_until_superseded(&context) => return,
     }
     if context.head().source.is_closed_by_peer() {
         terms.held_ms += clock::millis(clock::now().since(attached_at));
-        if let Some(request) = ClientRequest::for_holder_exit(proof, terms) {
-            context
-                .state()
-                .gateway
-                .release_undelivered(context.zone(), request);
-        }
+        Box::pin(end_grant(&context, proof, terms)).await;
     }
 }
 
-/// Also returns if the server stops.
-async fn wait_until_drained(context: &Context) {
+async fn end_grant(context: &Context, proof: Proof, mut terms: ExitTerms) {
+    while terms.needs_forcing() {
+        // Forcing a grant that was released would end its minimum time.
+        let Ok((present, _)) = check_grant(context, &proof).await else {
+            return;
+        };
+        terms.held_ms = present.held_ms;
+        match terms.minimum_time_left() {
+            Duration::ZERO => break,
+            left => clock::sleep(left.min(CHECK_INTERVAL)).await,
+        }
+    }
+    let request = ClientRequest::for_holder_exit(proof, terms);
+    let gateway = &context.state().gateway;
+    gateway.release_undelivered(context.zone(), request);
+}
+
+/// Returns when this server is drained or stops, or when the zone moves.
+async fn wait_until_superseded(context: &Context) {
     let mut config = context.state().config.clone();
-    let me = config.current().me();
-    while !config.current().shared().is_draining(me) && config.changed().await {}
+    let can_witness = |config: &Config| {
+        let shared = config.shared();
+        !shared.is_draining(config.me()) && shared.directory().serves(context.zone())
+    };
+    while can_witness(&config.current()) && config.changed().await {}
 }

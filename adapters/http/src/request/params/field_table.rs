@@ -223,7 +223,7 @@ fields! {
     adopt: bool = FLAG, Flag, "true",
         "Take the grant over from another process. It gets a new `token` and `fence`, so only one process can adopt it.";
     at_least: ParsedDuration = Checked(duration::parse_bounded_duration::<TTL_MS_MAX>), Duration, "10m",
-        "Keep the lock closed until this long after its grant, but no longer than its lease would last. The response warns if the lease ends sooner.";
+        "Keep the lock closed until this long after its grant, but no longer than its lease would last. A release warns if the lease ends sooner.";
     client_address: std::net::SocketAddr = Parsed(|text| trim_pasted_value(text).parse().ok(), "expected IP:PORT, with an IPv6 address in brackets"),
         Text(64), "10.0.0.7:50412", "The local address and port of the client's socket. The server compares it with the peer of the connection.";
     strict: bool = FLAG, Flag, "true", "With `owner`: fail with `not-held` if that owner does not hold the lock.";
