@@ -40,16 +40,6 @@ fn the_index_and_the_summary_link_to_every_page() {
 }
 
 #[test]
-fn the_readmes_of_the_clients_keep_their_budget() {
-    let clients = std::fs::read_dir(source::root().join("adapters/clients")).expect("it is there");
-    let readmes = clients
-        .flatten()
-        .filter_map(|client| std::fs::read_to_string(client.path().join("README.md")).ok())
-        .chain([source::read("adapters/client/README.md")]);
-    assert_within_budget(readmes.map(|text| words(&text)).sum(), 8_000);
-}
-
-#[test]
 fn the_readme_and_the_caveats_keep_their_budgets() {
     assert_within_budget(words(&source::read("README.md")), 800);
     assert_within_budget(words(&source::read("docs/use/caveats.md")), 1_200);

@@ -98,6 +98,13 @@ fn all_views_agree_on_positions_free_devices_and_expected_ends() {
         [1, 1, 2]
     );
     let queue = service.json_values("queue");
+    assert!(
+        queue
+            .iter()
+            .all(|claim| claim["earliest_start_ms"].is_u64())
+    );
+    service.run_ok(&["renew", "a", "--token", token.trim()]);
+    let queue = service.json_values("queue");
     let has_start = Vec::from_iter(queue.iter().map(|it| it["earliest_start_ms"].is_u64()));
     assert_eq!(has_start, [true, false, false], "a job holds `a`");
     for claim in &queue {
