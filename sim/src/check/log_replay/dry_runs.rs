@@ -81,7 +81,10 @@ impl LogReplay {
                 _ => None,
             })
         });
-        let answer = answers.find(|it| *it != Some(Answer::Refused(Refusal::Outdated)))??;
+        // A claim that names a device which its user has just lost stays outdated until a server checks it again.
+        let outdated = Some(Answer::Refused(Refusal::Outdated));
+        let answer = answers.find(|answer| *answer != outdated);
+        let answer = answer.unwrap_or(outdated)?;
         let is_take =
             matches!(&command.operation, Operation::Acquire(it) if it.parts.is_for_item());
         match answer {
