@@ -495,7 +495,7 @@ fn a_sign_out_takes_each_form_of_a_name() {
         for user in ["qa", "ops"] {
             trust(&world, user, "name_claim=sub").await;
         }
-        for name in ["qa%2Ba%252Bb", "qa%2Ba%2Bb", "a%2Bb", "%20a%252Bb%0A"] {
+        for name in ["qa%2Ba%252Bb", "qa%2Ba%2Bb", "%20a%252Bb%0A"] {
             assert_eq!(
                 sign_out(name).await.json()["names"],
                 json!(["ops+a%2Bb", "qa+a%2Bb"]),

@@ -82,22 +82,21 @@ pub(super) async fn exchange(servers: &LoginServers) -> Result<SignedKeyBody, Ex
 /// A new key while the token is valid, so that changes of the rules count. After that, the key of an earlier command.
 pub(crate) async fn exchange_or_reuse(servers: &LoginServers) -> Result<SignedKeyBody, Exit> {
     let token = read()?;
-    let file = JobKeyFile::new(&token, servers);
-    if let Some(earlier) = time_since_expiry(&token).and_then(|_| file.read()) {
-        return Ok(earlier.into_body());
+    match time_since_expiry(&token).and_then(|_| JobKeyFile::new(&token, servers).read()) {
+        Some(earlier) => Ok(earlier.into_body()),
+        None => exchange(servers).await,
     }
-    let key = exchange(servers).await?;
-    file.write(&JobKey::of(&key));
-    Ok(key)
 }
 
 /// If the sign-in fails, the key of an earlier command may still work.
 fn obtain_key(servers: &mut LoginServers) -> Result<Renewal, Exit> {
-    let earlier = JobKeyFile::new(&read()?, servers).read();
+    let file = JobKeyFile::new(&read()?, servers);
+    let earlier = file.read();
     if earlier.is_some() {
         servers.patience = Some(Duration::ZERO);
     }
-    let key = block_on(exchange_or_reuse(servers))?.or_else(|exit| {
+    let key = block_on(exchange_or_reuse(servers))?.inspect(|key| file.write(&JobKey::of(key)));
+    let key = key.or_else(|exit| {
         let earlier = earlier.filter(|_| exit.code != Code::Usage);
         let earlier = earlier.or_else(|| saved_key(servers));
         earlier.map(JobKey::into_body).ok_or(exit)
