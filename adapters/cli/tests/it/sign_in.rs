@@ -269,7 +269,8 @@ fn later_commands_of_a_job_outlast_its_token_and_no_other_job_can_use_their_key(
     Issuer::new().configure(&site.path("data"), site.port);
     site.server = Process::start(&mut site.command("serve --config data.toml"));
     succeed(&mut site.job("release a --owner job --patience 30s"));
-    assert!(succeed(&mut site.job("login --key-file key")).contains("ci+web"));
+    let login = format!("login --key-file key http://127.0.0.1:{}/", site.port + 1);
+    assert!(succeed(&mut site.job(&login)).contains("ci+web"));
     let files = Vec::from_iter(
         fs::read_dir(site.path("tenure/jobs"))
             .expect("it exists")

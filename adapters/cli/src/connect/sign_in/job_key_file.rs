@@ -12,6 +12,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 use std::{env, fs};
+use tenure_client::Options;
 use tenure_core::base::hex::to_hex;
 use tenure_core::config::SignedKey;
 use tenure_rt::clock;
@@ -67,8 +68,14 @@ impl JobKey {
 
 impl JobKeyFile {
     pub(super) fn new(token: &str, servers: &LoginServers) -> Self {
-        let mut addresses = servers.addresses();
+        // Commands spell one address in several ways.
+        let normalize = |url: String| match Options::parse_endpoint(&url) {
+            Ok(address) => format!("{address}{}", Options::url_path(&url)),
+            Err(_) => url,
+        };
+        let mut addresses = Vec::from_iter(servers.addresses().into_iter().map(normalize));
         addresses.sort_unstable();
+        addresses.dedup();
         let user = servers.user.as_deref().unwrap_or_default();
         let secret = Sha256::digest(format!("job key\n{token}\n{user}\n{}", addresses.join(",")));
         Self {
