@@ -9,15 +9,21 @@ mod issuer;
 
 const PERTH: usize = 1;
 
-#[test]
-fn a_key_from_a_second_group_works_in_all_zones_until_its_rule_is_removed() {
+/// Only the second group knows the issuer's keys.
+fn start_with_issuer(issuer: &Issuer) -> Groups {
     let mut groups = Groups::start(&["--require-keys"], 1);
-    let issuer = Issuer::new();
     let settings = issuer.configure(&groups.data(PERTH), groups.http(PERTH).port());
     groups.join_lines[PERTH] = format!("tenure serve --config {}", settings.display());
     groups.restart(PERTH);
     groups.wait_until_ready(PERTH);
     groups.operate(HOME, "user allow ci lock+* --zone *");
+    groups
+}
+
+#[test]
+fn a_key_from_a_second_group_works_in_all_zones_until_its_rule_is_removed() {
+    let issuer = Issuer::new();
+    let mut groups = start_with_issuer(&issuer);
     let added = groups.operate(PERTH, &format!("user trust ci {RULE}")).0;
     let file = groups.folder.path().join("ci.key");
     let signs_in = |groups: &Groups| {
@@ -54,14 +60,7 @@ fn a_key_from_a_second_group_works_in_all_zones_until_its_rule_is_removed() {
     }
     groups.operate(HOME, "user sign-out web");
     wait_until("perth has the sign-out", || {
-        groups
-            .send(
-                PERTH,
-                "GET /v1/zones/shop/locks",
-                &[("Authorization", &bearer)],
-            )
-            .status
-            == 401
+        send(PERTH, "GET /v1/zones/shop/locks").status == 401
     });
     assert!(signs_in(&groups));
     let key = fs::read_to_string(&file).expect("it was saved");

@@ -18,7 +18,7 @@ use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tenure_core::base::value_parsers::trim_pasted_value;
-use tenure_core::config::TrustRuleId;
+use tenure_core::config::{GroupStage, TrustRuleId};
 use tenure_rt::clock;
 use tenure_server::bodies::{HolderBody, LockBody, SignOutBody};
 use tenure_server::console::shell_quote::quote;
@@ -113,24 +113,47 @@ impl SignedInClaims {
     }
 }
 
-/// Returns the first error. After a failure, it skips the other zones of that group.
-async fn visit_reachable_zones(
-    service: &ServiceArgs,
-    mut visit: impl AsyncFnMut(&str) -> Result<(), Exit>,
-) -> Result<(), Exit> {
+#[derive(Deserialize)]
+struct Zone {
+    name: String,
+    group: Option<String>,
+}
+
+/// All zones but those of a forgotten group, which have no locks.
+async fn list_served_zones(service: &ServiceArgs) -> Result<Vec<Zone>, Exit> {
     #[derive(Deserialize)]
     struct Zones {
         zones: Vec<Zone>,
     }
     #[derive(Deserialize)]
-    struct Zone {
-        name: String,
-        group: Option<String>,
+    struct Groups {
+        groups: Vec<Group>,
     }
-    let listed: Zones = read_body(&get_when_served(service, "/v1/zones").await?)?;
+    #[derive(Deserialize)]
+    struct Group {
+        name: String,
+        state: String,
+    }
+    let Zones { mut zones } = read_body(&get_when_served(service, "/v1/zones").await?)?;
+    if zones.iter().any(|zone| zone.group.is_some()) {
+        let Groups { groups } = read_body(&get_when_served(service, "/v1/groups").await?)?;
+        for group in groups {
+            if group.state == GroupStage::Forgotten.name() {
+                zones.retain(|zone| zone.group.as_ref() != Some(&group.name));
+            }
+        }
+    }
+    Ok(zones)
+}
+
+/// Returns the first error. After a failure, it skips the other zones of that group.
+async fn visit_reachable_zones(
+    service: &ServiceArgs,
+    mut visit: impl AsyncFnMut(&str) -> Result<(), Exit>,
+) -> Result<(), Exit> {
     let mut failed_groups = BTreeSet::new();
     let mut result = Ok(());
-    for zone in listed.zones {
+    for zone in list_served_zones(service).await? {
         if !failed_groups.contains(&zone.group)
             && let Err(exit) = visit(&zone.name).await
         {
