@@ -175,7 +175,8 @@ test("each end that Bob did not ask for is on his first page, with its reason", 
 
 test("a job has no end, a booking behind it no start, and the first page shows each kind of device", async () => {
   await Promise.all([13, 14].map((number) => post("ci", `locks/dev/${number}:label`, { set: `kind=ios, os=17, rack=r${number - 9}` })));
-  await post("ci", "locks/dev/13", { holder: "soak-test", ttl: "10m" });
+  const { token } = await post("ci", "locks/dev/13", { holder: "soak-test", ttl: "10m" });
+  await server.ask("PATCH", "/v1/locks/dev/13", {}, { ...users.ci, "lock-token": token });
   await post("bob", "locks/dev/13", { owner: "bob", holder: "layout", detached: true, ttl: "1h" });
   await card("Free devices", /kind=ios 1 of 2 free/).waitFor();
   await card("Your bookings", /layout.*earliest start unknown/).waitFor();

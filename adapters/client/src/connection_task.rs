@@ -1,6 +1,6 @@
 //! The task that owns the connection: sockets and timers around the core's client.
 
-use crate::error::Error;
+use crate::error::{Error, id_token_advice};
 use crate::options::{Listeners, Options};
 use access_warnings::AccessWarnings;
 use connection::{Attempt, DriverIo, WakeReason};
@@ -275,7 +275,9 @@ fn check_options(options: &Options, dialing: &Dialing) -> Result<(), Error> {
     } else if dialing.has_malformed_key() {
         "the API key is not of the form tnr_…_… that `tenure user add` prints: copy it again, or call `Options::api_key_file` for a file"
     } else if dialing.lacks_authority() && options.api_key_file.is_none() {
-        "an https:// address needs an API key, by which the client recognizes the servers: set TENURE_API_KEY, or call `Options::api_key`"
+        id_token_advice().unwrap_or(
+            "an https:// address needs an API key, by which the client recognizes the servers: set TENURE_API_KEY, or call `Options::api_key`",
+        )
     } else {
         return Ok(());
     };

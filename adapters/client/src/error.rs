@@ -10,6 +10,12 @@ use tenure_core::wire::codes::{self, Code, Outcome};
 
 const ID_TOKEN_ADVICE: &str = "not authenticated: this library does not exchange TENURE_ID_TOKEN; run `tenure login --key-file FILE`, and set TENURE_API_KEY=@FILE";
 
+/// What to tell a program without an API key, if it has an ID token.
+pub(crate) fn id_token_advice() -> Option<&'static str> {
+    let token = std::env::var_os("TENURE_ID_TOKEN")?;
+    (!token.is_empty()).then_some(ID_TOKEN_ADVICE)
+}
+
 /// Why a call failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
@@ -38,9 +44,9 @@ impl From<Failed> for Error {
         if let Failed::Rejected(rejection) = &mut failed
             && rejection.code == codes::UNAUTHENTICATED.number
             && rejection.text == Unauthenticated::Nothing.to_string()
-            && std::env::var_os("TENURE_ID_TOKEN").is_some_and(|token| !token.is_empty())
+            && let Some(advice) = id_token_advice()
         {
-            rejection.text = ID_TOKEN_ADVICE.into();
+            rejection.text = advice.into();
         }
         Self::Failed(failed)
     }

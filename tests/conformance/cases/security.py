@@ -30,8 +30,12 @@ async def an_api_key_gives_its_rights(s: Scene) -> None:
 
 @tls_only
 async def a_job_with_only_an_id_token_is_told_how_to_get_a_key(s: Scene) -> None:
-    client = await s.client_in(await s.own_driver(TENURE_ID_TOKEN="a.b.c"), api_key=None)
-    error = await refused(client.lock(s.name), "unauthenticated")
+    async def connect_and_lock() -> None:
+        client = await s.client_in(await s.own_driver(TENURE_ID_TOKEN="a.b.c"), api_key=None)
+        await client.lock(s.name)
+
+    # Rust refuses an https:// address without a key before it connects.
+    error = await refused(connect_and_lock(), "unauthenticated", "settings")
     assert "tenure login --key-file" in error.detail, error
 
 
