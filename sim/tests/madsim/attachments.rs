@@ -118,7 +118,7 @@ impl Holder {
 
     /// A new process adopts the lock, and works while the old one exits.
     async fn hand_over(&self, grant: &Grant, attachment: Option<Lines>) {
-        let adoption = format!("PATCH /v1/locks/{LOCK}?adopt=true&ttl=20s");
+        let adoption = format!("PATCH /v1/locks/{LOCK}?adopt=true");
         if let Some(adopted) = self.obtain(&adoption, Some(&grant.token)).await {
             drop(attachment);
             self.work().await;
@@ -152,6 +152,8 @@ async fn scenario() -> u64 {
         clock::sleep(random_ms(2_000, 12_000)).await;
         let server = cluster.machine(thread_rng().gen_range(1..=FOUNDERS));
         if thread_rng().gen_bool(0.5) {
+            Handle::current().kill(server);
+            clock::sleep(random_ms(100, 3_000)).await;
             Handle::current().restart(server);
         } else {
             let machine = &machines[thread_rng().gen_range(0..machines.len())];
