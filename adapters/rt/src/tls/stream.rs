@@ -333,7 +333,9 @@ impl AsyncRead for TlsStream {
             session.ended = state.peer_has_closed();
             // TLS itself may have to answer, for example with new keys. If the socket is full, the
             // answer leaves with the next write.
-            let _sent = poll_send(&mut session.socket, &mut session.tls, context)?;
+            if session.tls.wants_write() {
+                let _sent = poll_send(&mut session.socket, &mut session.tls, context)?;
+            }
         }
         let count = session.readable.min(buffer.remaining());
         let unfilled = buffer.initialize_unfilled_to(count);
