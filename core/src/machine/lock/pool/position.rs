@@ -57,10 +57,11 @@ impl Machine {
                 (false, true) => members.count_before(QueueKey::FIRST_SET_ASIDE, &self.tickets),
                 (true, true) | (false, false) => members.count_before(turn, &self.tickets),
             };
-            let competes = || {
-                other == class || self.accepts_candidate_of(class, first) || is_covered_by(other)
+            let competes = || match is_set_aside {
+                true => self.has_candidate_in_pool(first, class),
+                false => self.accepts_candidate_of(class, first) || is_covered_by(other),
             };
-            (count > 0 && competes()).then_some(count)
+            (count > 0 && (other == class || competes())).then_some(count)
         });
         let ahead =
             in_classes.sum::<usize>() + self.fewest_undispatched_ahead(zone, usable(), turn);
@@ -97,14 +98,23 @@ impl Machine {
     }
 
     fn accepts_candidate_of(&self, class: &PoolClass, other: &Ticket) -> bool {
-        let step = self
-            .claimed_locks(other)
-            .count()
-            .div_ceil(CANDIDATES_COMPARED_MAX);
-        let mut keys = self.requested_lock_keys(other).step_by(step.max(1));
-        keys.any(|key| {
+        self.sample_candidates(other).any(|key| {
             self.accepts_device(other.zone, class, key) && !self.is_lock_excluded(other, key)
         })
+    }
+
+    /// Whether a paused class would compete with a claim once the taints are removed.
+    fn has_candidate_in_pool(&self, other: &Ticket, class: &PoolClass) -> bool {
+        self.sample_candidates(other).any(|key| {
+            self.is_in_pool(other.zone, &class.pool, key)
+                && self.may_lock(other.zone, &class.user, key)
+        })
+    }
+
+    fn sample_candidates<'a>(&'a self, ticket: &'a Ticket) -> impl Iterator<Item = &'a [u8]> {
+        let count = self.claimed_locks(ticket).count();
+        let step = count.div_ceil(CANDIDATES_COMPARED_MAX).max(1);
+        self.requested_lock_keys(ticket).step_by(step)
     }
 
     /// The claims before `turn` in the queue of a lock, without those that a class counts.
