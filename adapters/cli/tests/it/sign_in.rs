@@ -278,6 +278,7 @@ fn later_commands_of_a_job_outlast_its_token_and_no_other_job_can_use_their_key(
     );
     let content = fs::read(files[0].path()).expect("it exists");
     assert!(files.len() == 1 && !String::from_utf8_lossy(&content).contains("tnr_"));
+    succeed(site.job("ls").env("TENURE_LOGIN_USER", "ci"));
     let other_user = run(site.job("ls").env("TENURE_LOGIN_USER", "ops"));
     let other_address = run(&mut site.job(&format!("ls --endpoints localhost:{}", site.port + 1)));
     site.write("token", &site.issuer.token_with_life("web", 0));

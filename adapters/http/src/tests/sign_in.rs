@@ -401,6 +401,7 @@ fn a_sign_out_needs_the_name_of_one_person() {
             ("q%2Bann", "has no trust rule"),
             ("qa%2Bann%2Btag", r#"["qa+ann%2Btag"]"#),
             ("ann%252Btag", r#"["qa+ann%2Btag"]"#),
+            ("ann%252btag", r#"["qa+ann%2Btag"]"#),
             ("50%25", r#"["qa+50%25"]"#),
         ] {
             let answer = world.post(&format!("/v1/users/{typed}:sign-out")).await;

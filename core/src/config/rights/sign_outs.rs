@@ -57,10 +57,15 @@ fn normalize_name(text: &str) -> String {
     let mut parts = text.split('%');
     let mut name = escape_name(parts.next().unwrap_or_default());
     for part in parts {
-        let digits = part.as_bytes().get(..2);
-        let is_escape = digits.is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
-        name += if is_escape { "%" } else { "%25" };
-        name += &escape_name(part);
+        let escape = part
+            .split_at_checked(2)
+            .filter(|(digits, _)| digits.bytes().all(|byte| byte.is_ascii_hexdigit()));
+        name += &match escape {
+            Some((digits, rest)) => {
+                format!("%{}{}", digits.to_ascii_uppercase(), escape_name(rest))
+            }
+            None => format!("%25{}", escape_name(part)),
+        };
     }
     name
 }

@@ -82,7 +82,7 @@ pub(super) async fn exchange(servers: &LoginServers) -> Result<SignedKeyBody, Ex
 /// A new key while the token is valid, so that changes of the rules count. After that, the key of an earlier command.
 pub(crate) async fn exchange_or_reuse(servers: &LoginServers) -> Result<SignedKeyBody, Exit> {
     let token = read()?;
-    match time_since_expiry(&token).and_then(|_| JobKeyFile::new(&token, servers).read()) {
+    match time_since_expiry(&token).and_then(|_| JobKeyFile::find_key(&token, servers)) {
         Some(earlier) => Ok(earlier.into_body()),
         None => exchange(servers).await,
     }
@@ -90,8 +90,9 @@ pub(crate) async fn exchange_or_reuse(servers: &LoginServers) -> Result<SignedKe
 
 /// If the sign-in fails, the key of an earlier command may still work.
 fn obtain_key(servers: &mut LoginServers) -> Result<Renewal, Exit> {
-    let file = JobKeyFile::new(&read()?, servers);
-    let earlier = file.read();
+    let token = read()?;
+    let file = JobKeyFile::new(&token, servers);
+    let earlier = JobKeyFile::find_key(&token, servers);
     if earlier.is_some() {
         servers.patience = Some(Duration::ZERO);
     }

@@ -68,6 +68,19 @@ impl JobKey {
 
 impl JobKeyFile {
     pub(super) fn new(token: &str, servers: &LoginServers) -> Self {
+        Self::for_user(token, servers, servers.user.as_deref().unwrap_or_default())
+    }
+
+    /// The key of an earlier command, which may have left the choice of the user to the servers.
+    pub(super) fn find_key(token: &str, servers: &LoginServers) -> Option<JobKey> {
+        Self::new(token, servers).read().or_else(|| {
+            let user = servers.user.as_ref()?;
+            let key = Self::for_user(token, servers, "").read()?;
+            (key.user == *user).then_some(key)
+        })
+    }
+
+    fn for_user(token: &str, servers: &LoginServers, user: &str) -> Self {
         // Commands spell one address in several ways.
         let normalize = |url: String| match Options::parse_endpoint(&url) {
             Ok(address) => format!("{address}{}", Options::url_path(&url)),
@@ -76,7 +89,6 @@ impl JobKeyFile {
         let mut addresses = Vec::from_iter(servers.addresses().into_iter().map(normalize));
         addresses.sort_unstable();
         addresses.dedup();
-        let user = servers.user.as_deref().unwrap_or_default();
         let secret = Sha256::digest(format!("job key\n{token}\n{user}\n{}", addresses.join(",")));
         Self {
             name: format!("{}{SUFFIX}", to_hex(&Sha256::digest(secret))),
@@ -85,7 +97,7 @@ impl JobKeyFile {
     }
 
     /// The key, unless it has expired.
-    pub(super) fn read(&self) -> Option<JobKey> {
+    fn read(&self) -> Option<JobKey> {
         let mut bytes = folders().find_map(|folder| fs::read(folder.join(&self.name)).ok())?;
         let (nonce, sealed) = bytes.split_first_chunk_mut::<NONCE_LEN>()?;
         let cipher = RandomizedNonceKey::new(&AES_256_GCM, &self.secret).ok()?;

@@ -50,6 +50,17 @@ fn a_rule_keeps_its_id_until_it_matches_other_tokens() {
 }
 
 #[test]
+fn pruning_does_not_warn_of_a_permission_that_it_removes() {
+    let site = Site::new("1h");
+    let file = FILE.replace("'lock *'", "{ permission = 'lock a/*', max_locks = 1 }");
+    let output = succeed(&mut site.apply(&file, "--root data --prune"));
+    assert!(
+        output.contains("- permi") && !output.contains("warning"),
+        "{output}"
+    );
+}
+
+#[test]
 fn what_the_servers_would_refuse_halfway_changes_nothing() {
     let site = Site::new("12h");
     site.operate("user allow ci admin");

@@ -90,20 +90,29 @@ pub(super) async fn execute(
             if is_config {
                 change = read_body(&answer["change"])?;
             }
-            // A wider trust rule is in the file too, or is about to be removed.
-            let is_trust_rule = matches!(step.item, Item::Trust { .. });
-            for warning in array_or_empty(&answer["warnings"])
-                .iter()
-                .filter(|_| !is_trust_rule)
-            {
-                let warning = safe_json_text(warning);
-                let line = format!("tenure: warning: {}: {warning}\n", step.item);
-                drop(StderrWriter.write_all(line.as_bytes())); // it erases the progress first
+            if !may_outdate_warnings(step, &steps[done + 1..]) {
+                for warning in array_or_empty(&answer["warnings"]) {
+                    let warning = safe_json_text(warning);
+                    let line = format!("tenure: warning: {}: {warning}\n", step.item);
+                    drop(StderrWriter.write_all(line.as_bytes())); // it erases the progress first
+                }
             }
         }
     }
     let duration = clock::now().since(began);
     Ok(Executed { change, duration })
+}
+
+/// The servers warn of wider rules. Those are in the file too, or a later step removes them.
+fn may_outdate_warnings(step: &Step<'_>, later_steps: &[Step<'_>]) -> bool {
+    match step.item {
+        Item::Trust { .. } => true,
+        Item::Permission { user, .. } => later_steps.iter().any(|later| {
+            later.new.is_none()
+                && matches!(later.item, Item::Permission { user: other, .. } if other == user)
+        }),
+        _ => false,
+    }
 }
 
 pub(super) fn borrow_pairs(fields: &Fields) -> Vec<(&str, &str)> {
