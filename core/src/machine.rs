@@ -267,6 +267,8 @@ pub struct Machine {
     new_offers: Vec<OpenOffer>,
     history: HistoryRecorder,
 
+    /// The events of the entry that is being applied. Empty between entries.
+    events: Vec<Event>,
     /// A buffer that every entry reuses.
     scratch: Vec<u8>,
     /// Locks whose holders or queues changed, until [`Machine::serve_marked_locks`] has checked them.
@@ -436,9 +438,17 @@ impl Machine {
             slot == self.applied.next(),
             "slots are applied once, in order"
         );
+        assert!(self.events.is_empty(), "only entries cause events");
+        let earlier_events = events.len();
+        core::mem::swap(&mut self.events, events);
+        self.apply_entry(slot, entry);
+        core::mem::swap(&mut self.events, events);
+        self.update_digest(entry, events.get(earlier_events..).unwrap_or_default());
+    }
+
+    fn apply_entry(&mut self, slot: Slot, entry: &Entry) {
         self.ended_grants.clear();
         self.new_offers.clear();
-        let earlier_events = events.len();
         let clock = self.stamp.max(entry.stamp());
         let mut later = Vec::with_capacity(entry.commands().count());
         // A slot has one change of the configuration at most, and a stop-sign is one.
@@ -448,32 +458,31 @@ impl Machine {
         match entry.kind() {
             EntryKind::Noop => {}
             EntryKind::LeaderStart => self.on_leader_started(slot, entry, clock),
-            EntryKind::Batch => self.apply_renewals_first(slot, entry, clock, &mut later, events),
+            EntryKind::Batch => self.apply_renewals_first(slot, entry, clock, &mut later),
             EntryKind::Stop => self.begin_config_epoch(slot, entry, clock),
         }
         self.stamp = clock;
-        self.run_work_before_commands(slot, later.len(), events);
-        self.serve_marked_locks(false, events); // the devices whose long leases were renewed
+        self.run_work_before_commands(slot, later.len());
+        self.serve_marked_locks(false); // the devices whose long leases were renewed
         for (origin, header) in later.drain(..) {
             let command_id = header.command_id;
             let answer = match header.decode() {
-                Ok(command) => self.execute_once(origin, &command, events),
+                Ok(command) => self.execute_once(origin, &command),
                 Err(error) => Answer::Refused(Refusal::Invalid {
                     what: error.message(),
                 }),
             };
-            events.push(Event::Answered { command_id, answer });
+            self.events.push(Event::Answered { command_id, answer });
             if self.level >= Level::VERSION_0_5 {
-                self.serve_marked_locks(false, events); // a new claim gets no offer before its answer
+                self.serve_marked_locks(false); // a new claim gets no offer before its answer
             }
         }
-        self.begin_requested_sweeps(events);
+        self.begin_requested_sweeps();
         self.end_entry_searches();
         self.users.remove_idle();
         self.applied = slot;
         self.end_history_entry();
         self.snapshots.on_entry_applied(entry, &self.limits);
-        self.update_digest(entry, events.get(earlier_events..).unwrap_or_default());
     }
 
     /// When the next entry is due at the latest, in agreed time. If work is left over, that is the
@@ -522,7 +531,6 @@ impl Machine {
         entry: &'a Entry,
         clock: ClusterTime,
         later: &mut Vec<(LogPosition, CommandHeader<'a>)>,
-        events: &mut Vec<Event>,
     ) {
         for (number, command) in (0..).zip(entry.commands()) {
             let Ok(header) = log_codec::decode_header_in_entry(entry.bytes(), command) else {
@@ -560,7 +568,7 @@ impl Machine {
                     what: error.message(),
                 }),
             };
-            events.push(Event::Answered { command_id, answer });
+            self.events.push(Event::Answered { command_id, answer });
         }
     }
 }

@@ -6,7 +6,7 @@ use super::store::records::{Grant, RequestOutcome};
 use super::work_queue::{FailureReport, PushFields};
 use super::{LogPosition, Machine};
 use crate::base::collections::record_table::Ref;
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Command, Kill, Operation, RetryIdentity, Write};
 use alloc::vec;
 use alloc::vec::Vec;
@@ -28,41 +28,38 @@ impl Machine {
         origin: LogPosition,
         command: &Command,
         from: RequestSource,
-        events: &mut Vec<Event>,
     ) -> (Answer, Option<RequestOutcome>) {
         let zone = command.zone;
         let refused = |refusal| (Answer::Refused(refusal), None);
         let answer = match &command.operation {
             Operation::Acquire(acquire) => {
-                let done = self.execute_claim(origin, command, acquire, from, events);
+                let done = self.execute_claim(origin, command, acquire, from);
                 return done.unwrap_or_else(refused);
             }
             Operation::Convert(convert) => {
-                let done = self.convert_grant((origin, zone), convert, from, events);
+                let done = self.convert_grant((origin, zone), convert, from);
                 return done.unwrap_or_else(refused);
             }
             Operation::Release { key, fence, all } => {
-                self.execute_release(zone, key, *fence, *all, from, events)
+                self.execute_release(zone, key, *fence, *all, from)
             }
             Operation::ReleaseAtLeast {
                 key,
                 fence,
                 at_least_ms,
-            } => self.release_at_least(zone, key, *fence, *at_least_ms, events),
+            } => self.release_at_least(zone, key, *fence, *at_least_ms),
             Operation::Adopt { key, fence } => {
-                let done = self.adopt_grant(command, key, *fence, from, events);
+                let done = self.adopt_grant(command, key, *fence, from);
                 return done.unwrap_or_else(refused);
             }
-            Operation::Transfer { key, fence, to } => {
-                self.transfer_grant(zone, key, *fence, *to, events)
-            }
+            Operation::Transfer { key, fence, to } => self.transfer_grant(zone, key, *fence, *to),
             Operation::Cancel { ticket } | Operation::SkipWait { ticket, .. } => {
-                self.cancel_ticket(command, *ticket, from, events)
+                self.cancel_ticket(command, *ticket, from)
             }
-            Operation::Withdraw { claim } => self.withdraw_claim(command, *claim, events),
-            Operation::CancelBooking { .. } => self.cancel_booking(command, events),
+            Operation::Withdraw { claim } => self.withdraw_claim(command, *claim),
+            Operation::CancelBooking { .. } => self.cancel_booking(command),
             Operation::Confirm { ticket } => {
-                self.confirm_offer((zone, *ticket), command.command_id, events)
+                self.confirm_offer((zone, *ticket), command.command_id)
             }
             Operation::ExtendOffer { ticket } => self.extend_offer(zone, *ticket),
             Operation::ExpireOffer { ticket, until } => self.expire_offer(zone, *ticket, *until),
@@ -73,7 +70,7 @@ impl Machine {
             } => {
                 let mut id = command.command_id;
                 id.seq = *last;
-                self.on_caller_left((zone, *ticket), id, *returns, events)
+                self.on_caller_left((zone, *ticket), id, *returns)
             }
             Operation::Unheard(undelivered) => {
                 self.on_grant_undelivered(zone, *undelivered, command.command_id)
@@ -85,30 +82,28 @@ impl Machine {
                 grace_ms,
             } => {
                 let lives = (*threads, *grace_ms);
-                self.open_session((origin, command), *ttl_ms, identifier, lives, events)
+                self.open_session((origin, command), *ttl_ms, identifier, lives)
             }
             Operation::Detach { session } => {
                 self.on_session_disconnected(zone, *session, command.command_id)
             }
-            Operation::CloseSession { session } => self.close_session(zone, *session, events),
-            Operation::Resize { key, capacity } => {
-                self.set_permit_capacity(zone, key, *capacity, events)
-            }
-            Operation::Force(force) => self.force_release_or_revoke(command, force, events),
-            Operation::Kill(kill) => self.kill_session(command, kill, events),
-            Operation::EditTags { edit } => self.edit_tags(origin, command, edit, events),
-            Operation::Write(write) => self.write_metadata(origin, command, write, events),
+            Operation::CloseSession { session } => self.close_session(zone, *session),
+            Operation::Resize { key, capacity } => self.set_permit_capacity(zone, key, *capacity),
+            Operation::Force(force) => self.force_release_or_revoke(command, force),
+            Operation::Kill(kill) => self.kill_session(command, kill),
+            Operation::EditTags { edit } => self.edit_tags(origin, command, edit),
+            Operation::Write(write) => self.write_metadata(origin, command, write),
             Operation::TaintPrefix { prefix, taints } => {
                 let write = Write::of_prefix_taints(prefix, taints);
                 self.check_prefix_quota(zone, &write)
-                    .and_then(|()| self.write_metadata(origin, command, &write, events))
+                    .and_then(|()| self.write_metadata(origin, command, &write))
             }
             Operation::Pass { key, fence } => self
                 .check_and_raise_fence_gate(zone, key, *fence)
                 .inspect_err(|refusal| self.count_refused_pass(command, key, refusal)),
             Operation::SetLimit { name, group, max } => self
                 .plan_set_limit(zone, name, group, *max, None)
-                .and_then(|limit| self.set_limit(command, limit, events)),
+                .and_then(|limit| self.set_limit(command, limit)),
             Operation::SetRateLimit {
                 name,
                 group,
@@ -116,24 +111,24 @@ impl Machine {
                 period_ms,
             } => self
                 .plan_set_limit(zone, name, group, *max, Some(*period_ms))
-                .and_then(|limit| self.set_limit(command, limit, events)),
-            Operation::RemoveLimit { name } => self.remove_limit(command, name, events),
+                .and_then(|limit| self.set_limit(command, limit)),
+            Operation::RemoveLimit { name } => self.remove_limit(command, name),
             push @ Operation::Push { .. } => {
-                self.push_item((origin, command), PushFields::from_operation(push), events)
+                self.push_item((origin, command), PushFields::from_operation(push))
             }
             Operation::Complete { key, fence } => {
-                self.complete_or_fail_item(zone, key, *fence, None, events)
+                self.complete_or_fail_item(zone, key, *fence, None)
             }
             Operation::FailAttempt { key, fence } | Operation::ReportFailure { key, fence, .. } => {
                 let failure = FailureReport::from_operation(&command.operation);
-                self.complete_or_fail_item(zone, key, *fence, Some(failure), events)
+                self.complete_or_fail_item(zone, key, *fence, Some(failure))
             }
             Operation::RetryItem { queue, item } => {
-                self.retry_item((origin, command), (queue, *item), events)
+                self.retry_item((origin, command), (queue, *item))
             }
-            Operation::DropItem { queue, item } => self.drop_item(command, (queue, *item), events),
+            Operation::DropItem { queue, item } => self.drop_item(command, (queue, *item)),
             Operation::DropFailedItem { queue, item } => {
-                self.drop_failed_item(command, (queue, *item), events)
+                self.drop_failed_item(command, (queue, *item))
             }
             Operation::Renew { .. } | Operation::KeepAlive { .. } => panic!("renewals go first"),
             Operation::Configure(_) => panic!("a change of the configuration asks for no lock"),

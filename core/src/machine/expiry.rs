@@ -7,9 +7,7 @@ use crate::base::collections::record_table::Ref;
 use crate::base::collections::timers::Timers;
 use crate::base::ids::ZoneId;
 use crate::base::time::ClusterTime;
-use crate::protocol::answer::Event;
 use alloc::collections::BTreeSet;
-use alloc::vec::Vec;
 
 pub(super) mod before_command;
 pub(super) mod budget_sharing;
@@ -29,7 +27,7 @@ pub(super) enum DueRecord {
 impl Machine {
     /// Ends what is due in one zone or in all, as far as the budget allows. The rest stays first in its
     /// heap and counts as ended for every command. The next entries continue with it.
-    pub(super) fn expire_due(&mut self, zone: Option<ZoneId>, events: &mut Vec<Event>) {
+    pub(super) fn expire_due(&mut self, zone: Option<ZoneId>) {
         while !self.budget.is_used_up()
             && let Some(due) = self.earliest_due_record(zone)
             && self.is_record_due(due)
@@ -37,15 +35,15 @@ impl Machine {
             match due {
                 DueRecord::Session(session) => {
                     self.spend_lock_budget(1);
-                    self.end_session(session, SessionEnding::Expired, events);
+                    self.end_session(session, SessionEnding::Expired);
                 }
                 DueRecord::Lease(grant) => {
                     self.spend_lock_budget(self.grants.lock_count_of(grant));
-                    self.end_grant_as_lost(grant, events);
+                    self.end_grant_as_lost(grant);
                 }
                 DueRecord::Ticket(ticket) => {
                     self.spend_lock_budget(self.claimed_lock_count(ticket));
-                    self.expire_ticket(ticket, events);
+                    self.expire_ticket(ticket);
                 }
                 DueRecord::Answer(request) => {
                     self.spend_lock_budget(1);
@@ -56,7 +54,7 @@ impl Machine {
                     self.on_item_due(item);
                 }
             }
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
         }
     }
 

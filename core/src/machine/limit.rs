@@ -16,7 +16,7 @@ use crate::base::hash::hash64;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PERMITS_MAX;
 use crate::base::lock_name_pairs::RawPair;
-use crate::protocol::answer::{Answer, Event, LimitFull, Refusal, Table as QuotaTable};
+use crate::protocol::answer::{Answer, LimitFull, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Acquire, Command, Mode};
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, reserved_pair_text};
 use crate::protocol::limit_group_pattern::Group;
@@ -214,12 +214,7 @@ impl Machine {
     }
 
     /// Adds a limit or an override, or changes its maximum.
-    pub(super) fn set_limit(
-        &mut self,
-        command: &Command,
-        limit: Limit,
-        events: &mut Vec<Event>,
-    ) -> Result<Answer, Refusal> {
+    pub(super) fn set_limit(&mut self, command: &Command, limit: Limit) -> Result<Answer, Refusal> {
         let zone = command.zone;
         let is_new = self.limit_store.find(zone, &limit.name).is_none();
         let name = limit.name.clone();
@@ -241,7 +236,7 @@ impl Machine {
         }
         self.limit_store.upsert(limit);
         self.record_limit_change(command);
-        self.on_limit_changed(zone, &name, events);
+        self.on_limit_changed(zone, &name);
         Ok(Answer::LimitSet { is_new })
     }
 
@@ -312,7 +307,6 @@ impl Machine {
         &mut self,
         command: &Command,
         name: &str,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         let at = self.require_limit(zone, name)?;
@@ -327,15 +321,15 @@ impl Machine {
         let overrides = len_to_u64(self.limit_store.remove(at));
         self.record_limit_change(command);
         self.dissolve_groups_of_limit(zone, name, &scopes);
-        self.on_limit_changed(zone, name, events);
+        self.on_limit_changed(zone, name);
         Ok(Answer::LimitRemoved { overrides })
     }
 
     /// Serves the queues in which claims wait because of limits, after this one has changed. At the
     /// second level, that walks all wait queues.
-    fn on_limit_changed(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
+    fn on_limit_changed(&mut self, zone: ZoneId, name: &str) {
         if self.has_search_cache() {
-            return self.begin_limit_review(zone, name, events);
+            return self.begin_limit_review(zone, name);
         }
         let waits_for_limits = |at: &Ref<Lock>| {
             let lock = self.locks.at(*at);
@@ -347,6 +341,6 @@ impl Machine {
         self.budget.spend_search_visits(self.queues.len());
         self.marked_locks.extend(locks);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
     }
 }

@@ -36,11 +36,10 @@ impl Machine {
         ttl_ms: u64,
         identifier: &Bytes,
         (threads, grace_ms): (bool, Option<u64>),
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         if let Some(dead) = self.plan_open_session(command, identifier)? {
-            self.end_session(dead, SessionEnding::Expired, events);
+            self.end_session(dead, SessionEnding::Expired);
         }
         let id = self.session_id_for_position(origin);
         let deadline = self.stamp.plus(Duration::from_millis(ttl_ms));
@@ -108,37 +107,27 @@ impl Machine {
     }
 
     /// Ends a session at its client's request.
-    pub(super) fn close_session(
-        &mut self,
-        zone: ZoneId,
-        id: SessionId,
-        events: &mut Vec<Event>,
-    ) -> Result<Answer, Refusal> {
+    pub(super) fn close_session(&mut self, zone: ZoneId, id: SessionId) -> Result<Answer, Refusal> {
         let at = self.require_live_session(zone, id)?;
         self.budget.allow_at_least_one_lock();
-        self.end_overdue_revoked_grants(at, events);
-        self.end_session(at, SessionEnding::Closed, events);
+        self.end_overdue_revoked_grants(at);
+        self.end_session(at, SessionEnding::Closed);
         Ok(Answer::SessionClosed { session: id })
     }
 
     /// Ends a session: it can no longer be found, and all that it had is no longer valid. This
     /// entry removes as much of that as its budget allows, and the next entries remove the rest.
-    pub(super) fn end_session(
-        &mut self,
-        at: Ref<Session>,
-        ending: SessionEnding,
-        events: &mut Vec<Event>,
-    ) {
+    pub(super) fn end_session(&mut self, at: Ref<Session>, ending: SessionEnding) {
         self.sessions.end(at, ending);
         if ending == SessionEnding::Expired {
             let session = self.sessions.at(at).id;
-            events.push(Event::SessionExpired { session });
+            self.events.push(Event::SessionExpired { session });
         }
-        self.clean_up_session(at, events);
+        self.clean_up_session(at);
     }
 
     /// Removes what an ended session had, and then the session itself.
-    pub(super) fn clean_up_session(&mut self, at: Ref<Session>, events: &mut Vec<Event>) {
+    pub(super) fn clean_up_session(&mut self, at: Ref<Session>) {
         loop {
             let session = self.sessions.at(at);
             let (grant, ticket) = (session.grants, session.tickets);
@@ -152,12 +141,12 @@ impl Machine {
             }
             if let Some(grant) = grant {
                 self.spend_lock_budget(self.grants.lock_count_of(grant));
-                self.end_grant_as_lost(grant, events);
+                self.end_grant_as_lost(grant);
             } else if let Some(ticket) = ticket {
                 self.spend_lock_budget(self.claimed_lock_count(ticket));
-                self.expire_ticket(ticket, events);
+                self.expire_ticket(ticket);
             }
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
         }
     }
 

@@ -15,14 +15,13 @@ use crate::base::time::ClusterTime;
 use crate::config::Access;
 use crate::machine::lock::grant::millis_rounded_down;
 use crate::machine::view::history::explanation::Explanation;
-use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
+use crate::protocol::answer::{Answer, Refusal, Table as QuotaTable};
 use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::history_record::ItemEventKind;
 use crate::protocol::key::{Key, KeyKind};
 use crate::protocol::lock_event::LockEventKind;
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
@@ -150,7 +149,6 @@ impl Machine {
         &mut self,
         (origin, command): (LogPosition, &Command),
         push: PushFields<'_>,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         let (new, last) = self.plan_push((origin, zone), push)?;
@@ -168,7 +166,7 @@ impl Machine {
         };
         let item = self.items.at(at).id;
         self.record_item_event(at, ItemEventKind::Pushed, &command.principal);
-        self.serve_workers_of_channel(zone, push.channel, events);
+        self.serve_workers_of_channel(zone, push.channel);
         Ok(Answer::Pushed { item, replaced })
     }
 
@@ -259,7 +257,6 @@ impl Machine {
         key: &Key,
         fence: Fence,
         failure: Option<FailureReport<'_>>,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let (grant, at) = self.plan_item_report(zone, key, fence)?;
         let item = self.items.at(at).id;
@@ -280,9 +277,9 @@ impl Machine {
         let failure = failure.filter(|_| self.level >= Level::SENDER_TIME);
         explanation.cause = failure.map(FailureReport::release_cause);
         self.record_explained_grant_event(grant, LockEventKind::Released, &explanation);
-        self.end_grant(grant, events);
+        self.end_grant(grant);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         Ok(answer)
     }
 
@@ -338,7 +335,6 @@ impl Machine {
         &mut self,
         (origin, command): (LogPosition, &Command),
         (queue, item): (&Key, ItemId),
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         let at = self.require_idle_item(zone, queue, item)?;
@@ -347,7 +343,7 @@ impl Machine {
             item.attempts = 0;
         });
         self.record_item_event(at, ItemEventKind::Retried, &command.principal);
-        self.serve_workers_of_channel(zone, &self.items.at(at).channel.clone(), events);
+        self.serve_workers_of_channel(zone, &self.items.at(at).channel.clone());
         Ok(Answer::ItemRetried { item })
     }
 
@@ -356,10 +352,9 @@ impl Machine {
         &mut self,
         command: &Command,
         (queue, item): (&Key, ItemId),
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         self.require_failed_item(command.zone, queue, item)?;
-        self.drop_item(command, (queue, item), events)
+        self.drop_item(command, (queue, item))
     }
 
     /// Removes an item that no worker has.
@@ -367,14 +362,13 @@ impl Machine {
         &mut self,
         command: &Command,
         (queue, item): (&Key, ItemId),
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         let at = self.require_idle_item(zone, queue, item)?;
         let channel = self.items.at(at).channel.clone();
         self.record_item_event(at, ItemEventKind::Dropped, &command.principal);
         self.items.remove(at);
-        self.serve_workers_of_channel(zone, &channel, events);
+        self.serve_workers_of_channel(zone, &channel);
         Ok(Answer::ItemDropped { item })
     }
 }

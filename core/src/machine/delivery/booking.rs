@@ -12,7 +12,7 @@ use crate::base::ids::{Fence, RequestId, TicketId, ZoneId};
 use crate::config::{Rights, TrustRuleId, delegating_service_of};
 use crate::machine::Machine;
 use crate::machine::store::records::{RequestOutcome, Ticket};
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Command, Operation};
 use crate::protocol::key::Key;
 use crate::protocol::pool::Pool;
@@ -120,10 +120,9 @@ impl Machine {
     pub(in crate::machine) fn cancel_booking(
         &mut self,
         command: &Command,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         match self.booking_request(command) {
-            Some(claim) => self.withdraw_claim(command, claim, events),
+            Some(claim) => self.withdraw_claim(command, claim),
             None => Ok(Answer::Released {
                 fence: Fence::default(),
                 already: true,

@@ -10,7 +10,7 @@ use crate::machine::store::records::{
     KeyedRequest, NumberedOutcome, RequestOutcome, Requester, Session,
 };
 use crate::machine::{LogPosition, Machine, len_to_u64};
-use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
+use crate::protocol::answer::{Answer, Refusal, Table as QuotaTable};
 use crate::protocol::command::{
     Acquire, Command, Force, Operation, RetryIdentity, Write, claim_options,
 };
@@ -298,7 +298,6 @@ impl Machine {
         &mut self,
         origin: LogPosition,
         command: &Command,
-        events: &mut Vec<Event>,
     ) -> Answer {
         // The configuration does not depend on locks or sessions, and witnesses must reach the same
         // result.
@@ -321,11 +320,10 @@ impl Machine {
         }
         // Servers send confirmations themselves, and a repeated one finds the result of the first.
         if matches!(command.operation, Operation::Confirm { .. }) {
-            let (answer, _) =
-                self.execute_operation(origin, command, RequestSource::Anonymous, events);
+            let (answer, _) = self.execute_operation(origin, command, RequestSource::Anonymous);
             return answer;
         }
-        if let Err(refusal) = self.expire_before_command(command, events) {
+        if let Err(refusal) = self.expire_before_command(command) {
             return Answer::Refused(refusal);
         }
         match command.client {
@@ -336,20 +334,20 @@ impl Machine {
             RetryIdentity::None if matches!(&command.operation, Operation::Acquire(it) if it.detached) =>
             {
                 let id = RequestId::new(origin.to_u64().into()).of_user(b"");
-                self.execute_keyed_request(origin, command, id, events)
+                self.execute_keyed_request(origin, command, id)
             }
             RetryIdentity::None => {
                 let (answer, outcome) =
-                    self.execute_operation(origin, command, RequestSource::Anonymous, events);
-                self.record_waiter_presence(outcome.as_ref(), (command, false), events);
+                    self.execute_operation(origin, command, RequestSource::Anonymous);
+                self.record_waiter_presence(outcome.as_ref(), (command, false));
                 answer
             }
-            RetryIdentity::Key(id) => self.execute_keyed_request(origin, command, id, events),
+            RetryIdentity::Key(id) => self.execute_keyed_request(origin, command, id),
             RetryIdentity::Session {
                 id,
                 seq,
                 done_through,
-            } => self.execute_session_request(origin, command, id, seq, done_through, events),
+            } => self.execute_session_request(origin, command, id, seq, done_through),
         }
     }
 
@@ -370,7 +368,6 @@ impl Machine {
         origin: LogPosition,
         command: &Command,
         id: RequestId,
-        events: &mut Vec<Event>,
     ) -> Answer {
         let hashes = RequestHashes::of(command, &mut self.scratch);
         let zone = command.zone;
@@ -386,7 +383,7 @@ impl Machine {
                 self.requests.set_token_unissued(at, false);
                 self.on_granted_claim_retried(RequestSource::Key(at), command);
                 let outcome = self.requests.at(at).outcome.clone();
-                self.record_waiter_presence(Some(&outcome), (command, true), events);
+                self.record_waiter_presence(Some(&outcome), (command, true));
                 return self.replay_answer(&self.requests.at(at).outcome, command);
             }
         }
@@ -397,8 +394,7 @@ impl Machine {
             return Answer::Refused(refusal);
         }
         let at = self.requests.insert(zone, id, hashes.stored);
-        let (answer, outcome) =
-            self.execute_operation(origin, command, RequestSource::Key(at), events);
+        let (answer, outcome) = self.execute_operation(origin, command, RequestSource::Key(at));
         if answer.needs_reproposal() {
             self.start_request_expiry(at);
             self.requests.remove_expired(at);
@@ -410,7 +406,7 @@ impl Machine {
         if !bound {
             self.start_request_expiry(at);
         }
-        self.record_waiter_presence(Some(&outcome), (command, false), events);
+        self.record_waiter_presence(Some(&outcome), (command, false));
         answer
     }
 
@@ -452,7 +448,6 @@ impl Machine {
         id: SessionId,
         seq: RequestSeq,
         done_through: RequestSeq,
-        events: &mut Vec<Event>,
     ) -> Answer {
         let Some(at) = self.find_live_session(command.zone, id) else {
             return Answer::Refused(self.missing_session_refusal(command.zone, id));
@@ -477,7 +472,7 @@ impl Machine {
                 return Answer::Refused(Refusal::Outdated);
             }
             let (from, outcome) = (RequestSource::Session(at, seq), known.outcome.clone());
-            self.record_waiter_presence(Some(&outcome), (command, true), events);
+            self.record_waiter_presence(Some(&outcome), (command, true));
             self.on_granted_claim_retried(from, command);
             // The claim may have ended since.
             let outcome = self.request_outcome_mut(from).cloned().unwrap_or(outcome);
@@ -487,7 +482,7 @@ impl Machine {
             return Answer::Refused(Refusal::Outdated);
         }
         let (answer, outcome) =
-            self.execute_operation(origin, command, RequestSource::Session(at, seq), events);
+            self.execute_operation(origin, command, RequestSource::Session(at, seq));
         // The session may have closed itself.
         if self.find_live_session(command.zone, id) == Some(at) && !answer.needs_reproposal() {
             let outcome = outcome.unwrap_or_else(|| RequestOutcome::from_answer(&answer));
@@ -502,7 +497,7 @@ impl Machine {
                     outcome,
                 },
             );
-            self.record_waiter_presence(Some(&numbered), (command, false), events);
+            self.record_waiter_presence(Some(&numbered), (command, false));
         }
         answer
     }
@@ -518,10 +513,9 @@ impl Machine {
         &mut self,
         outcome: Option<&RequestOutcome>,
         (command, is_retry): (&Command, bool),
-        events: &mut Vec<Event>,
     ) {
         if let Some(RequestOutcome::Waiting(ticket)) = outcome {
-            self.on_waiter_request(*ticket, (command.command_id, is_retry), events);
+            self.on_waiter_request(*ticket, (command.command_id, is_retry));
         }
     }
 

@@ -159,12 +159,11 @@ impl Machine {
         &mut self,
         at: Ref<Ticket>,
         (command_id, is_retry): (CommandId, bool),
-        events: &mut Vec<Event>,
     ) {
         let ticket = self.tickets.at(at);
         let counts =
             ticket.session().is_none() && !ticket.is_detached() || ticket.wants_static_grant();
-        if self.level < Level::IN_TIME || !self.refresh_and_check_waiting(at, events) || !counts {
+        if self.level < Level::IN_TIME || !self.refresh_and_check_waiting(at) || !counts {
             return;
         }
         let until = self.tickets.at(at).deadline;
@@ -181,7 +180,7 @@ impl Machine {
         });
         callers.record_request(command_id);
         if callers.state != PresenceState::Present {
-            self.on_waiter_returned(at, command_id.node, events);
+            self.on_waiter_returned(at, command_id.node);
         }
     }
 
@@ -189,9 +188,8 @@ impl Machine {
         &mut self,
         (zone, id): (ZoneId, TicketId),
         command_id: CommandId,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        let waiting = self.on_waiter_confirmed((zone, id), command_id, events);
+        let waiting = self.on_waiter_confirmed((zone, id), command_id);
         let at = waiting.ok_or(Refusal::NoSuchTicket)?;
         let ticket = self.tickets.at(at);
         if ticket.offered && !ticket.has_caller_at(command_id.node) {
@@ -200,9 +198,9 @@ impl Machine {
         if ticket.offered
             && (self.awaits_taint_review(ticket) || self.is_offer_beyond_limits(ticket))
         {
-            self.withdraw_offer(at, events);
+            self.withdraw_offer(at);
             self.budget.allow_at_least_one_lock();
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
             let ticket = self.tickets.get(zone, &id).ok_or(Refusal::NoSuchTicket)?;
             return Ok(match ticket.offered {
                 true => Answer::Offered { ticket: id },
@@ -211,13 +209,13 @@ impl Machine {
         }
         if ticket.offered {
             let answer = match self.ticket_owned_refusal(ticket, None) {
-                None => self.grant_ticket(at, events),
+                None => self.grant_ticket(at),
                 Some(owned) => {
-                    self.refuse_ticket(at, owned.clone(), events);
+                    self.refuse_ticket(at, owned.clone());
                     Answer::Refused(owned)
                 }
             };
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
             return Ok(answer);
         }
         Ok(self.queued_answer(ticket))
@@ -228,10 +226,9 @@ impl Machine {
         &mut self,
         (zone, id): (ZoneId, TicketId),
         command_id: CommandId,
-        events: &mut Vec<Event>,
     ) -> Option<Ref<Ticket>> {
         let at = self.tickets.find(zone, &id)?;
-        if !self.refresh_and_check_waiting(at, events) {
+        if !self.refresh_and_check_waiting(at) {
             return None;
         }
         // A message of a server that has since reported that it has no client arrives late and
@@ -241,7 +238,7 @@ impl Machine {
         if is_away
             && callers.is_some_and(|callers| callers.search_server_index(command_id.node).is_ok())
         {
-            self.on_waiter_returned(at, command_id.node, events);
+            self.on_waiter_returned(at, command_id.node);
         }
         let found = self.tickets.find(zone, &id); // it may have ended
         found.filter(|at| self.is_ticket_alive(self.tickets.at(*at)))
@@ -250,11 +247,7 @@ impl Machine {
     /// Whether a claim still waits. If its offer has just ended, or its server has left the cluster,
     /// it is first passed over. A worker's wait is first ended or extended, so that no wait is extended
     /// after an answer has told of its end.
-    pub(in crate::machine) fn refresh_and_check_waiting(
-        &mut self,
-        at: Ref<Ticket>,
-        events: &mut Vec<Event>,
-    ) -> bool {
+    pub(in crate::machine) fn refresh_and_check_waiting(&mut self, at: Ref<Ticket>) -> bool {
         self.recheck_claim_rights(at);
         let ticket = self.tickets.at(at);
         if self.is_ticket_alive(ticket) {
@@ -264,55 +257,51 @@ impl Machine {
             return false;
         }
         let (zone, id) = (ticket.zone, ticket.id);
-        self.expire_ticket(at, events);
+        self.expire_ticket(at);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         self.tickets.find(zone, &id) == Some(at)
     }
 
     /// Returns a claim that was passed over to its position, because this server has a client of it.
-    fn on_waiter_returned(&mut self, at: Ref<Ticket>, by: NodeId, events: &mut Vec<Event>) {
+    fn on_waiter_returned(&mut self, at: Ref<Ticket>, by: NodeId) {
         if let Some(seen) = self.applied_commands.get_mut(&by) {
             seen.unresponsive = false; // set if an offer expired earlier in this entry
         }
-        self.restore_queue_position(at, events);
+        self.restore_queue_position(at);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
     }
 
     /// Takes an offer back, and ends the claim if its wait has ended meanwhile. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn withdraw_offer(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
-        self.restore_queue_position(at, events);
+    pub(in crate::machine) fn withdraw_offer(&mut self, at: Ref<Ticket>) {
+        self.restore_queue_position(at);
         let kept = self.tickets.try_at(at); // it may have been refused as a deadlock
         if kept.is_some_and(|ticket| !self.is_ticket_alive(ticket)) {
-            self.expire_ticket(at, events);
+            self.expire_ticket(at);
         }
     }
 
     /// Returns a claim that was offered its locks or passed over to its position. If that would
     /// make a session wait for itself, the claim goes behind all others, and is refused if that does
     /// not help. The caller must then call [`Self::serve_marked_locks`].
-    fn restore_queue_position(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+    fn restore_queue_position(&mut self, at: Ref<Ticket>) {
         self.rejoin_other_queues(at);
         if self.tickets.at(at).offered {
             self.requeue_with_presence(at, PresenceState::Unresponsive); // at the front, the search would find the claim itself
         }
         // A claim that a taint sets aside is searched when the taint is removed.
         let is_tainted = self.taints_against_ticket(self.tickets.at(at)).is_some();
-        if is_tainted || self.avoid_deadlock_at_old_turn(at, events) {
+        if is_tainted || self.avoid_deadlock_at_old_turn(at) {
             self.requeue_with_presence(at, PresenceState::Present);
-            self.apply_taints_to_ticket(at, events);
+            self.apply_taints_to_ticket(at);
         }
     }
 
     /// Moves the turn of a claim that is set aside behind all others if a session would otherwise wait for
     /// itself, and refuses the claim if that does not help. Returns whether it still waits.
-    pub(in crate::machine) fn avoid_deadlock_at_old_turn(
-        &mut self,
-        at: Ref<Ticket>,
-        events: &mut Vec<Event>,
-    ) -> bool {
+    pub(in crate::machine) fn avoid_deadlock_at_old_turn(&mut self, at: Ref<Ticket>) -> bool {
         if self.deadlock_at_restored_position(at).is_none() {
             return true;
         }
@@ -323,7 +312,7 @@ impl Machine {
         let Some(deadlock) = self.deadlock_at_restored_position(at) else {
             return true;
         };
-        self.refuse_ticket(at, deadlock, events);
+        self.refuse_ticket(at, deadlock);
         false
     }
 
@@ -356,14 +345,13 @@ impl Machine {
         (zone, id): (ZoneId, TicketId),
         last: CommandId,
         returns: bool,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let found = self.tickets.find(zone, &id);
         let known = found.filter(|at| {
             let ticket = self.tickets.at(*at);
             ticket.session().is_none() || ticket.presence.is_some()
         });
-        let waiting = known.filter(|at| self.refresh_and_check_waiting(*at, events));
+        let waiting = known.filter(|at| self.refresh_and_check_waiting(*at));
         let at = waiting.ok_or(Refusal::NoSuchTicket)?;
         if let Some(callers) = self.tickets.presence_mut(at) {
             callers.is_polling |= returns;
@@ -377,16 +365,16 @@ impl Machine {
         let was_only =
             ticket.presence.is_none() && matches!(ticket.requester, Requester::Anonymous);
         if returns && ticket.is_passed_over() {
-            self.on_waiter_returned(at, last.node, events); // an earlier report had passed it over
+            self.on_waiter_returned(at, last.node); // an earlier report had passed it over
         } else if was_only || !self.prune_and_check_callers(at) {
-            self.on_ticket_abandoned(at, events);
-            self.serve_marked_locks(false, events);
+            self.on_ticket_abandoned(at);
+            self.serve_marked_locks(false);
         }
         // Its wait may have ended during an offer.
         let found = self.tickets.find(zone, &id);
         if let Some(at) = found.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
-            self.expire_ticket(at, events);
-            self.serve_marked_locks(false, events);
+            self.expire_ticket(at);
+            self.serve_marked_locks(false);
         }
         // The claim may have been served, or have ended.
         Ok(match self.tickets.get(zone, &id) {
@@ -500,12 +488,12 @@ impl Machine {
     /// Handles a claim without clients. One that a retry can find again keeps its position for a
     /// while, and one of a session for as long as that lives. A conversion continues, because its
     /// holder has a lock already. The caller must then call [`Self::serve_marked_locks`].
-    fn on_ticket_abandoned(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+    fn on_ticket_abandoned(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         match &ticket.requester {
-            Requester::Anonymous => self.refuse_ticket(at, Refusal::Cancelled, events),
+            Requester::Anonymous => self.refuse_ticket(at, Refusal::Cancelled),
             Requester::Key(_) if ticket.converted_grant().is_none() => {
-                self.pass_over_ticket(at, PresenceState::Absent, events);
+                self.pass_over_ticket(at, PresenceState::Absent);
             }
             Requester::Key(_) if ticket.offered => {
                 let soon = self.stamp.plus(Duration::from_millis(OFFER_MS));
@@ -514,7 +502,7 @@ impl Machine {
                 });
             }
             Requester::Session { .. } if ticket.offered || ticket.is_passed_over() => {
-                self.restore_queue_position(at, events);
+                self.restore_queue_position(at);
             }
             Requester::Key(_) | Requester::Session { .. } => {}
         }
@@ -522,23 +510,19 @@ impl Machine {
 
     /// Whether a claim whose turn has come can be offered its locks. If not, it is passed over. The
     /// caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn pass_over_unless_present(
-        &mut self,
-        at: Ref<Ticket>,
-        events: &mut Vec<Event>,
-    ) -> bool {
+    pub(in crate::machine) fn pass_over_unless_present(&mut self, at: Ref<Ticket>) -> bool {
         let has_callers = self.prune_and_check_callers(at);
         if self.tickets.at(at).converted_grant().is_some() {
             return true; // others may wait for what its holder has, so it goes before all of them
         }
         if !has_callers {
-            self.on_ticket_abandoned(at, events);
+            self.on_ticket_abandoned(at);
             return false;
         }
         if self.has_responsive_server(at) {
             return true;
         }
-        self.pass_over_ticket(at, PresenceState::Unresponsive, events);
+        self.pass_over_ticket(at, PresenceState::Unresponsive);
         false
     }
 
@@ -562,18 +546,13 @@ impl Machine {
     }
 
     /// Ends the claim with this key if it is abandoned, and no entry has had room for that.
-    pub(in crate::machine) fn end_abandoned_claim(
-        &mut self,
-        zone: ZoneId,
-        id: RequestId,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn end_abandoned_claim(&mut self, zone: ZoneId, id: RequestId) {
         if let Some(&RequestOutcome::Waiting(at)) = self.remembered_outcome(zone, id)
             && self.abandoned_request(self.tickets.at(at)).is_some()
         {
-            self.expire_ticket(at, events);
+            self.expire_ticket(at);
             self.budget.allow_at_least_one_lock();
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
         }
     }
 
@@ -606,22 +585,18 @@ impl Machine {
     }
 
     /// Handles a claim whose client did not answer an offer in time, or may be gone.
-    pub(in crate::machine) fn on_caller_missing(
-        &mut self,
-        at: Ref<Ticket>,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn on_caller_missing(&mut self, at: Ref<Ticket>) {
         if self.prune_and_check_callers(at) {
-            self.pass_over_ticket(at, PresenceState::Unresponsive, events);
+            self.pass_over_ticket(at, PresenceState::Unresponsive);
         } else {
-            self.on_ticket_abandoned(at, events);
+            self.on_ticket_abandoned(at);
         }
     }
 
-    fn pass_over_ticket(&mut self, at: Ref<Ticket>, state: PresenceState, events: &mut Vec<Event>) {
+    fn pass_over_ticket(&mut self, at: Ref<Ticket>, state: PresenceState) {
         self.requeue_with_presence(at, state);
         let ticket = self.tickets.at(at).id;
-        events.push(Event::PassedOver { ticket });
+        self.events.push(Event::PassedOver { ticket });
     }
 
     /// Moves a claim to the position that it has in this state, and marks its locks for

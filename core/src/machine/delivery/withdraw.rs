@@ -8,30 +8,26 @@ use crate::base::ids::{Fence, RequestId, ZoneId};
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Grant, RequestOutcome};
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::Command;
-use alloc::vec::Vec;
 
 impl Machine {
     pub(in crate::machine) fn withdraw_claim(
         &mut self,
         command: &Command,
         claim: RequestId,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         if let Some(RequestOutcome::Waiting(at)) = self.remembered_outcome(zone, claim) {
             let ticket = self.tickets.at(*at).id;
-            if let Ok(answer) =
-                self.cancel_ticket(command, ticket, RequestSource::Anonymous, events)
-            {
+            if let Ok(answer) = self.cancel_ticket(command, ticket, RequestSource::Anonymous) {
                 return Ok(answer);
             }
         }
         let grant = self.plan_withdrawal(zone, claim)?;
         let fence = grant.map_or_else(Fence::default, |at| self.grants.at(at).fence);
         match grant {
-            Some(at) => self.release_grant(at, events),
+            Some(at) => self.release_grant(at),
             None => self.refuse_late_copies(zone, claim),
         }
         Ok(Answer::Released {

@@ -407,11 +407,10 @@ impl Machine {
         &mut self,
         queue: Ref<WaitQueue>,
         (at, requested): (Ref<Ticket>, &LockSet),
-        events: &mut Vec<Event>,
     ) {
         let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
         let lock = self.queues.at(queue).lock;
-        self.serve_or_requeue_claim(queue, (at, requested), events);
+        self.serve_or_requeue_claim(queue, (at, requested));
         // The next claim goes before the marked workers, which would skip the channels of its counter.
         let has_workers =
             self.has_search_cache() && self.workers.distinct_request_count_in(zone) > 0;
@@ -427,7 +426,6 @@ impl Machine {
         &mut self,
         queue: Ref<WaitQueue>,
         (at, requested): (Ref<Ticket>, &LockSet),
-        events: &mut Vec<Event>,
     ) {
         let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
         let Some(resolved) = self.resolve_first_waiter_locks(queue, (at, requested)) else {
@@ -436,10 +434,10 @@ impl Machine {
         let (parts, turn) = match resolved {
             Ok(ResolvedLocks::Free { parts, turn }) => (parts, turn),
             Ok(ResolvedLocks::Blocked(part)) => return self.requeue_at_locks(at, &[part]),
-            Err(refusal) => return self.refuse_ticket(at, refusal, events),
+            Err(refusal) => return self.refuse_ticket(at, refusal),
         };
         if self.shared.access(zone) == Access::Frozen {
-            return self.refuse_ticket(at, self.closed_zone_refusal(zone), events);
+            return self.refuse_ticket(at, self.closed_zone_refusal(zone));
         }
         match self.find_earlier_worker((zone, queue_key), &parts) {
             Ok(Some(workers)) => {
@@ -453,20 +451,20 @@ impl Machine {
         let exceeded =
             (parts.len() > 1).then(|| self.exceeded_zone_limit(zone, parts.len() - 1, true));
         if let Some(quota) = exceeded.flatten() {
-            return self.refuse_ticket(at, Refusal::Quota { what: quota }, events);
+            return self.refuse_ticket(at, Refusal::Quota { what: quota });
         }
         let needs_no_offer = self.can_skip_offer(at);
-        if needs_no_offer || self.pass_over_unless_present(at, events) {
+        if needs_no_offer || self.pass_over_unless_present(at) {
             self.spend_lock_budget(parts.len() - 1);
             turn.iter()
                 .for_each(|it| self.items.advance_round_robin(zone, it));
             self.requeue_at_locks(at, &parts);
             if needs_no_offer {
-                self.grant_ticket(at, events);
+                self.grant_ticket(at);
             } else {
                 self.offer_locks(at);
                 let ticket = self.tickets.at(at).id;
-                events.push(Event::Offered { ticket });
+                self.events.push(Event::Offered { ticket });
             }
         }
     }

@@ -9,9 +9,8 @@ use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::store::records::{LockMetadata, SessionEnding};
 use crate::machine::{Machine, StateScope};
-use crate::protocol::answer::{Event, Refusal};
+use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation, Validity};
-use alloc::vec::Vec;
 use core::ops::Bound::Unbounded;
 
 impl Machine {
@@ -57,43 +56,39 @@ impl Machine {
     }
 
     /// Removes records of a departed zone, as far as the budget allows.
-    pub(in crate::machine) fn remove_departed_records(
-        &mut self,
-        zone: ZoneId,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn remove_departed_records(&mut self, zone: ZoneId) {
         while !self.budget.is_used_up() {
-            let Some(keys) = self.remove_next_record(zone, events) else {
+            let Some(keys) = self.remove_next_record(zone) else {
                 self.zones.remove(&zone);
                 self.departed.remove(&zone);
                 return self.event_logs.remove_zone(zone);
             };
             self.spend_lock_budget(keys);
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
         }
     }
 
     /// Returns the work done, or `None` if the zone has no record. Each kind of record goes before those
     /// that it refers to.
-    fn remove_next_record(&mut self, zone: ZoneId, events: &mut Vec<Event>) -> Option<usize> {
+    fn remove_next_record(&mut self, zone: ZoneId) -> Option<usize> {
         if let Some(ticket) = self.tickets.timers().earliest(Some(zone)) {
             let keys = self.claimed_lock_count(ticket);
-            self.refuse_ticket(ticket, Refusal::Cancelled, events);
+            self.refuse_ticket(ticket, Refusal::Cancelled);
             return Some(keys.max(1));
         }
         if self.deferred.has_work_in(zone) {
-            self.run_zone_deferred_work(zone, events);
+            self.run_zone_deferred_work(zone);
             return Some(1);
         }
         let first_lock = self.locks.iter_from(zone, Unbounded).next();
         if let Some(hold) = first_lock.and_then(|(_, lock)| lock.holders) {
             let grant = self.grants.hold_at(hold).grant;
             let keys = self.grants.lock_count_of(grant);
-            self.end_grant(grant, events);
+            self.end_grant(grant);
             return Some(keys);
         }
         if let Some(session) = self.sessions.timers().earliest(Some(zone)) {
-            self.end_session(session, SessionEnding::Closed, events);
+            self.end_session(session, SessionEnding::Closed);
         } else if let Some(request) = self.requests.timers().earliest(Some(zone)) {
             self.requests.remove_expired(request);
         } else if let Some(item) = self.items.first_in_zone(zone) {
@@ -120,7 +115,8 @@ impl Machine {
         self.find_departed_zones();
         while let Some(zone) = self.departed.first().copied() {
             self.reset_entry_budget();
-            self.remove_departed_records(zone, &mut Vec::new());
+            self.remove_departed_records(zone);
+            self.events.clear(); // no entry causes them, so no client awaits them
             self.end_entry_searches();
             self.users.remove_idle();
         }

@@ -18,7 +18,7 @@ use crate::base::limits::{
 use crate::machine::Machine;
 use crate::machine::execute::dry_run::DryRun;
 use crate::machine::store::records::{Grant, Lock, Ticket};
-use crate::protocol::answer::{Event, Refusal};
+use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Acquire, Command, Convert, Force, Operation, RetryIdentity};
 use crate::protocol::key::{Key, KeyKind};
 use crate::protocol::lock_set::{LockSet, Part, PerLock};
@@ -64,7 +64,6 @@ impl Machine {
     pub(in crate::machine) fn expire_before_command(
         &mut self,
         command: &Command,
-        events: &mut Vec<Event>,
     ) -> Result<(), Refusal> {
         if self.level < Level::IN_TIME {
             return Ok(());
@@ -79,7 +78,7 @@ impl Machine {
         | (&Operation::Acquire(_), RetryIdentity::Key(claim)) =
             (&command.operation, command.client)
         {
-            self.end_abandoned_claim(command.zone, claim, events);
+            self.end_abandoned_claim(command.zone, claim);
         }
         let mut keys = command.operation.deciding_lock_keys();
         let limited = keys.iter().find(|key| key.kind() == KeyKind::Limited);
@@ -92,7 +91,7 @@ impl Machine {
             if let Some(lock) = self.locks.find(command.zone, key.as_bytes())
                 && self.has_expiry_backlog_in(command.zone)
             {
-                self.remove_expired_claims_of_lock(lock, events);
+                self.remove_expired_claims_of_lock(lock);
             }
         }
         let has_blocker = |key: &&Key| {
@@ -139,11 +138,10 @@ impl Machine {
         &mut self,
         zone: ZoneId,
         key: &Key,
-        events: &mut Vec<Event>,
     ) -> Option<Ref<Lock>> {
         let lock = self.locks.find(zone, key.as_bytes())?;
         if self.level < Level::IN_TIME && self.has_expiry_backlog() {
-            self.remove_expired_claims_of_lock(lock, events);
+            self.remove_expired_claims_of_lock(lock);
         }
         Some(lock)
     }
@@ -154,9 +152,8 @@ impl Machine {
         &mut self,
         zone: ZoneId,
         parts: &LockSet,
-        events: &mut Vec<Event>,
     ) -> PerLock<Option<Ref<Lock>>> {
-        let settle = |part: &Part| self.refresh_and_find_lock(zone, &part.key, events);
+        let settle = |part: &Part| self.refresh_and_find_lock(zone, &part.key);
         let mut found: PerLock<Option<Ref<Lock>>> = parts.iter().map(settle).collect();
         // Updating one lock may have removed the record of another.
         for at in &mut found {
@@ -213,7 +210,7 @@ impl Machine {
     /// Removes expired holders and offers of a lock as far as the budget allows, but at least one.
     /// Then serves the claims whose turn has come. Only a limited number of live holders is
     /// searched.
-    fn remove_expired_claims_of_lock(&mut self, lock_at: Ref<Lock>, events: &mut Vec<Event>) {
+    fn remove_expired_claims_of_lock(&mut self, lock_at: Ref<Lock>) {
         self.budget.allow_at_least_one_overdue();
         let dead = self.expired_holders(self.locks.at(lock_at));
         let dead: Vec<Ref<Grant>> = dead.take(self.budget.overdue_locks_left()).collect();
@@ -223,14 +220,14 @@ impl Machine {
             }
             self.budget
                 .spend_on_overdue_locks(self.grants.lock_count_of(grant));
-            self.end_grant_as_lost(grant, events);
+            self.end_grant_as_lost(grant);
         }
         if let Some(queue) = self.locks.at(lock_at).queue {
             self.budget.allow_at_least_one_lock();
-            self.drop_expired_offers(queue, events);
+            self.drop_expired_offers(queue);
         }
         self.marked_locks.push_back(lock_at);
-        self.serve_marked_locks(true, events);
+        self.serve_marked_locks(true);
     }
 
     /// The expired holders that have not been removed yet.

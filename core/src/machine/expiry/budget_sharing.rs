@@ -4,7 +4,6 @@ use crate::base::feature_level::Level;
 use crate::base::ids::{Slot, ZoneId};
 use crate::base::limits::key_budget_for_commands;
 use crate::machine::{Machine, len_to_u64};
-use crate::protocol::answer::Event;
 use alloc::vec::Vec;
 
 /// 2^32 divided by the golden ratio. Its multiples are spread evenly, however few of them are taken
@@ -28,28 +27,23 @@ fn first_turn_index(slot: Slot, turns: usize) -> usize {
 
 impl Machine {
     /// Does the work that comes before the commands of the entry in `slot`, and sets their budget.
-    pub(in crate::machine) fn run_work_before_commands(
-        &mut self,
-        slot: Slot,
-        commands: usize,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn run_work_before_commands(&mut self, slot: Slot, commands: usize) {
         self.reset_entry_budget();
         if self.level < Level::SENDER_TIME {
-            self.run_deferred_work(events);
-            self.expire_due(None, events);
+            self.run_deferred_work();
+            self.expire_due(None);
         } else {
             self.continue_claim_recheck();
             self.budget
                 .cap_lock_budget(key_budget_for_commands(commands));
-            self.run_budget_turns(slot, events);
+            self.run_budget_turns(slot);
             // Otherwise the backlog of one zone would defer what the commands of all others cause.
             self.reset_entry_budget();
         }
     }
 
     /// Gives equal shares to all that have work, and again with what they leave.
-    fn run_budget_turns(&mut self, slot: Slot, events: &mut Vec<Event>) {
+    fn run_budget_turns(&mut self, slot: Slot) {
         while !self.budget.is_used_up() {
             let mut turns: Vec<BudgetTurn> = self
                 .zones_with_due_records()
@@ -70,9 +64,9 @@ impl Machine {
             for turn in turns {
                 self.budget.begin_zone_turn(share);
                 match turn {
-                    BudgetTurn::Expiry(zone) => self.expire_due(Some(zone), events),
-                    BudgetTurn::Deferred(zone) => self.run_zone_deferred_work(zone, events),
-                    BudgetTurn::Removal(zone) => self.remove_departed_records(zone, events),
+                    BudgetTurn::Expiry(zone) => self.expire_due(Some(zone)),
+                    BudgetTurn::Deferred(zone) => self.run_zone_deferred_work(zone),
+                    BudgetTurn::Removal(zone) => self.remove_departed_records(zone),
                 }
                 self.budget.end_zone_turn();
             }

@@ -4,7 +4,6 @@ use crate::base::feature_level::Level;
 use crate::base::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::store::records::DeferredTask;
-use crate::protocol::answer::Event;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
@@ -111,29 +110,25 @@ impl Machine {
     }
 
     /// Does the work of all lists, as far as the budget allows.
-    pub(in crate::machine) fn run_deferred_work(&mut self, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn run_deferred_work(&mut self) {
         for zone in self.deferred.zones().collect::<Vec<_>>() {
-            self.run_zone_deferred_work(zone, events);
+            self.run_zone_deferred_work(zone);
         }
     }
 
     /// Does the work of one list, in order. It stops when no channel may be passed: workers that
     /// can't search would be deferred again and again, and leave no room for what is due.
-    pub(in crate::machine) fn run_zone_deferred_work(
-        &mut self,
-        zone: ZoneId,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn run_zone_deferred_work(&mut self, zone: ZoneId) {
         while !self.budget.is_used_up()
             && self.budget.has_channel_steps_left()
             && let Some(work) = self.deferred.pop(zone)
         {
             match work {
-                DeferredTask::Session(session) => self.clean_up_session(session, events),
-                DeferredTask::Queue(queue) => self.resume_postponed_queue(queue, events),
-                DeferredTask::Review(limit) => self.continue_limit_review(limit, events),
-                DeferredTask::TaintReview(zone) => self.continue_taint_review(zone, events),
-                DeferredTask::DeviceSweep(zone) => self.continue_sweep(zone, events),
+                DeferredTask::Session(session) => self.clean_up_session(session),
+                DeferredTask::Queue(queue) => self.resume_postponed_queue(queue),
+                DeferredTask::Review(limit) => self.continue_limit_review(limit),
+                DeferredTask::TaintReview(zone) => self.continue_taint_review(zone),
+                DeferredTask::DeviceSweep(zone) => self.continue_sweep(zone),
             }
             // A queue may have nothing to serve any more, and still takes time.
             if self.level >= Level::SENDER_TIME {

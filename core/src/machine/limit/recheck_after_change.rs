@@ -11,12 +11,11 @@ use crate::base::time::ClusterTime;
 use crate::machine::Machine;
 use crate::machine::store::records::{DeferredTask, QueueEntry};
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::protocol::answer::{Event, Refusal};
+use crate::protocol::answer::Refusal;
 use crate::protocol::key::{LIMIT_NAME, is_limit_counter, reserved_pair_text};
 use crate::protocol::lock_set::{LockSet, Part};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::vec::Vec;
 
 /// The steps of a claim that is served or moved. One that stays takes one step.
 const STEPS_OF_A_KEY: usize = 8;
@@ -92,7 +91,7 @@ impl LimitReviews {
 
 impl Machine {
     /// Begins the review of a change, and serves the workers of the zone.
-    pub(super) fn begin_limit_review(&mut self, zone: ZoneId, name: &str, events: &mut Vec<Event>) {
+    pub(super) fn begin_limit_review(&mut self, zone: ZoneId, name: &str) {
         let after = QueueKey::from_numbers(ClusterTime::ZERO, TicketId::new(0));
         let name = name.into();
         let (steps, rest) = self.review_next_waiters(zone, LimitReview { name, after });
@@ -102,18 +101,14 @@ impl Machine {
         self.budget.spend_search_visits(VISITS_A_STEP * steps);
         self.marked_locks.extend(workers);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         rest.into_iter().for_each(|work| self.defer_work(work));
     }
 
-    pub(in crate::machine) fn continue_limit_review(
-        &mut self,
-        limit: (ZoneId, u64),
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn continue_limit_review(&mut self, limit: (ZoneId, u64)) {
         if let Some(review) = self.reviews.0.remove(&limit) {
             let (steps, rest) = self.review_next_waiters(limit.0, review);
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
             self.spend_lock_budget(steps.div_ceil(STEPS_OF_A_KEY));
             rest.into_iter().for_each(|work| self.defer_work(work));
         }

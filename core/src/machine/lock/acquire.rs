@@ -8,11 +8,10 @@ use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Grant, GrantOptions, RequestOutcome, Session, TicketAction};
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::{LogPosition, Machine};
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::{Acquire, Command, Lifetime};
 use crate::protocol::lock_set::{LockSet, PerLock};
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 
 impl Machine {
     pub(in crate::machine) fn execute_claim(
@@ -21,7 +20,6 @@ impl Machine {
         command: &Command,
         acquire: &Acquire,
         from: RequestSource,
-        events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         let zone = command.zone;
         self.check_booking_is_new(command)?;
@@ -30,12 +28,12 @@ impl Machine {
         self.spend_deadlock_visits(visits);
         let acquire = &*fresh?;
         let open = self.narrow_any_of_claim(zone, &command.principal, acquire);
-        let done = open.and_then(|open| self.execute_acquire(origin, command, &open, from, events));
+        let done = open.and_then(|open| self.execute_acquire(origin, command, &open, from));
         match &done {
             Ok((_, Some(RequestOutcome::Waiting(ticket)))) => {
                 self.record_tolerations(*ticket, acquire);
                 if acquire.pool.is_some() {
-                    self.apply_taints_to_ticket(*ticket, events);
+                    self.apply_taints_to_ticket(*ticket);
                 }
             }
             Err(Refusal::Held { .. }) if self.may_device_become_free(zone, acquire) => {
@@ -59,7 +57,6 @@ impl Machine {
         command: &Command,
         acquire: &Acquire,
         from: RequestSource,
-        events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         self.check_value_quota(command.zone, acquire)?;
         if acquire.parts.indirect().is_some() {
@@ -67,7 +64,7 @@ impl Machine {
             return self.grant_or_queue_indirect_claim(origin, command, acquire, from);
         }
         let (zone, session) = (command.zone, from.session());
-        let found = self.refresh_and_find_locks(zone, &acquire.parts, events);
+        let found = self.refresh_and_find_locks(zone, &acquire.parts);
         let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
         if let Some(entered) = self.plan_reentry(session, &found, acquire) {
             let grant = entered?;
@@ -91,13 +88,7 @@ impl Machine {
         self.spend_deadlock_visits(visits);
         let plan = plan?;
         if let ClaimPlan::OneOf(parts) = plan {
-            return self.execute_acquire(
-                origin,
-                command,
-                &acquire.narrowed_to(parts),
-                from,
-                events,
-            );
+            return self.execute_acquire(origin, command, &acquire.narrowed_to(parts), from);
         }
         let options = self.grant_options_for(command, acquire, holder);
         let claimed = found.into_iter().zip(acquire.parts.iter());

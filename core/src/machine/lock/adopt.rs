@@ -15,14 +15,13 @@ use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Expiry, Grant, RequestOutcome};
 use crate::machine::view::history::explanation::Explanation;
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::{Cause, Command};
 use crate::protocol::key::Key;
 use crate::protocol::lock_event::LockEventKind;
 use alloc::boxed::Box;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::time::Duration;
 
 impl Machine {
@@ -32,7 +31,6 @@ impl Machine {
         key: &Key,
         fence: Fence,
         from: RequestSource,
-        events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
         let old = self.plan_adoption(command.zone, key, fence)?;
         let mut explanation = Explanation::of(Outcome::Adopted);
@@ -45,7 +43,7 @@ impl Machine {
         }
         self.record_explained_grant_event(old, LockEventKind::Replaced, &explanation);
         // With an owner, the giver could still renew and release the grant.
-        let new = self.replace_grant(old, &[], Box::default(), from.keyed_request(), events);
+        let new = self.replace_grant(old, &[], Box::default(), from.keyed_request());
         let now = self.stamp;
         self.grants.update(new, |grant| {
             if let Some(Expiry::Lease(lease)) = grant.expiry_mut() {
@@ -55,7 +53,7 @@ impl Machine {
         });
         let granted = self.granted_answer(new, self.held_lock_set(new));
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         Ok(granted)
     }
 

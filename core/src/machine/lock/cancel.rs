@@ -5,10 +5,9 @@ use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::{Session, Ticket};
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::{Cause, Command, Operation};
-use alloc::vec::Vec;
 
 impl Machine {
     pub(in crate::machine) fn cancel_ticket(
@@ -16,11 +15,10 @@ impl Machine {
         command: &Command,
         id: TicketId,
         from: RequestSource,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         if let Some(at) = self.tickets.find(zone, &id) {
-            self.refresh_and_check_waiting(at, events);
+            self.refresh_and_check_waiting(at);
         }
         let at = self.require_cancellable_ticket(zone, id, from.session())?;
         let mut explanation = self.explain_cancellation(self.tickets.at(at), &command.principal);
@@ -31,9 +29,9 @@ impl Machine {
                 reason: alloc::format!("overtaken by run {newer}"),
             });
         }
-        self.refuse_explained_ticket(at, Refusal::Cancelled, &explanation, events);
+        self.refuse_explained_ticket(at, Refusal::Cancelled, &explanation);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         Ok(Answer::Cancelled { ticket: id })
     }
 

@@ -24,7 +24,7 @@ use crate::machine::store::records::{
 use crate::machine::store::wait_queue_order::QueueKey;
 use crate::machine::view::history::explanation::Explanation;
 use crate::machine::{LogPosition, Machine};
-use crate::protocol::answer::{Answer, Blocker, Event, Refusal};
+use crate::protocol::answer::{Answer, Blocker, Refusal};
 use crate::protocol::command::Convert;
 use crate::protocol::lock_event::LockEventKind;
 use alloc::boxed::Box;
@@ -50,22 +50,21 @@ impl Machine {
         (origin, zone): (LogPosition, ZoneId),
         convert: &Convert,
         from: RequestSource,
-        events: &mut Vec<Event>,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        self.refresh_and_find_locks(zone, &convert.parts, events);
-        self.end_expired_conversion(zone, convert, events);
+        self.refresh_and_find_locks(zone, &convert.parts);
+        self.end_expired_conversion(zone, convert);
         let queue_key = QueueKey::for_conversion(self.stamp, origin.ticket_id());
         let mut visits = self.limits.deadlock_visits;
         let plan = self.plan_conversion((zone, convert), queue_key, from.session(), &mut visits);
         self.spend_deadlock_visits(visits);
         let (grant, changes, course) = plan?;
         Ok(match course {
-            ConversionStep::Downgrade => (self.downgrade_grant(grant, &changes, events), None),
+            ConversionStep::Downgrade => (self.downgrade_grant(grant, &changes), None),
             ConversionStep::Upgrade => {
-                let grant = self.upgrade_grant(grant, &changes, from.keyed_request(), events);
+                let grant = self.upgrade_grant(grant, &changes, from.keyed_request());
                 let granted = self.granted_answer(grant, self.held_lock_set(grant));
                 self.budget.allow_at_least_one_lock();
-                self.serve_marked_locks(false, events);
+                self.serve_marked_locks(false);
                 granted
             }
             ConversionStep::Wait => {
@@ -127,12 +126,12 @@ impl Machine {
 
     /// Ends an earlier conversion of the same grant whose wait is over, so that it does not block
     /// this one.
-    fn end_expired_conversion(&mut self, zone: ZoneId, convert: &Convert, events: &mut Vec<Event>) {
+    fn end_expired_conversion(&mut self, zone: ZoneId, convert: &Convert) {
         let grant = self.require_live_grant(zone, &convert.parts.first().key, convert.fence);
         let ticket = grant.ok().and_then(|at| self.tickets.conversion_of(at));
         if let Some(dead) = ticket.filter(|at| !self.is_ticket_alive(self.tickets.at(*at))) {
-            self.expire_ticket(dead, events);
-            self.serve_marked_locks(true, events);
+            self.expire_ticket(dead);
+            self.serve_marked_locks(true);
         }
     }
 
@@ -173,12 +172,7 @@ impl Machine {
     }
 
     /// Reduces a grant in place, and serves the claims that fit then.
-    fn downgrade_grant(
-        &mut self,
-        at: Ref<Grant>,
-        changes: &[ClaimedLock],
-        events: &mut Vec<Event>,
-    ) -> Answer {
+    fn downgrade_grant(&mut self, at: Ref<Grant>, changes: &[ClaimedLock]) -> Answer {
         self.on_lease_changing(at);
         let is_changed = |lock| changes.iter().any(|claimed| claimed.lock == lock);
         let mut next = self.grants.at(at).holds;
@@ -204,7 +198,7 @@ impl Machine {
             is_changed,
         );
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         let fence = self.grants.at(at).fence;
         Answer::Converted { fence }
     }
@@ -216,11 +210,10 @@ impl Machine {
         old: Ref<Grant>,
         changes: &[ClaimedLock],
         request: Option<Ref<KeyedRequest>>,
-        events: &mut Vec<Event>,
     ) -> Ref<Grant> {
         let owner = self.grants.at(old).owner_name().into();
         self.record_grant_event(old, LockEventKind::Replaced);
-        self.replace_grant(old, changes, owner, request, events)
+        self.replace_grant(old, changes, owner, request)
     }
 
     /// Like [`Self::upgrade_grant`], for a grant whose end is recorded. `owner` is that of the new grant, or empty.
@@ -230,7 +223,6 @@ impl Machine {
         changes: &[ClaimedLock],
         owner: Box<[u8]>,
         request: Option<Ref<KeyedRequest>>,
-        events: &mut Vec<Event>,
     ) -> Ref<Grant> {
         let grant = self.grants.at(old);
         let claimed = self.grants.holds_of(grant).map(|(_, hold)| {
@@ -259,7 +251,7 @@ impl Machine {
             answered: Vec::new(), // it was told of the old grant
             is_reserved: true,
         };
-        self.end_grant(old, events);
+        self.end_grant(old);
         self.create_grant(&claimed, terms)
     }
 

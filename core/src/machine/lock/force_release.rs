@@ -31,17 +31,16 @@ impl Machine {
         &mut self,
         command: &Command,
         force: &Force,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
-        self.refresh_and_find_lock(zone, &force.key, events);
+        self.refresh_and_find_lock(zone, &force.key);
         let (at, until) = self.plan_force_release(zone, force)?;
         if self.grants.at(at).is_lost() {
-            return Ok(self.end_min_hold_time(at, command, force, events));
+            return Ok(self.end_min_hold_time(at, command, force));
         }
         self.record_taken_grant(at);
         if let Some(until) = until {
-            return Ok(self.revoke_grant(at, (command, force), until, events));
+            return Ok(self.revoke_grant(at, (command, force), until));
         }
         let grant = self.grants.at(at);
         let answer = Answer::Forced {
@@ -60,8 +59,8 @@ impl Machine {
             &Explanation::NONE.by_operator(Some(&operator)),
         );
         let loss = Loss::Forced(operator.cause);
-        self.take_grant_from_holder(at, loss, events);
-        self.serve_marked_locks(false, events);
+        self.take_grant_from_holder(at, loss);
+        self.serve_marked_locks(false);
         Ok(answer)
     }
 
@@ -101,7 +100,6 @@ impl Machine {
         &mut self,
         command: &Command,
         kill: &Kill,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let found = self.find_live_session(command.zone, kill.session);
         let at = found.ok_or(Refusal::NoSuchSession)?;
@@ -126,12 +124,12 @@ impl Machine {
                 is_agreed,
             }))
         });
-        events.push(Event::SessionKilled {
+        self.events.push(Event::SessionKilled {
             session: kill.session,
             cause,
         });
         self.budget.allow_at_least_one_lock();
-        self.end_session(at, SessionEnding::Killed, events);
+        self.end_session(at, SessionEnding::Killed);
         Ok(answer)
     }
 

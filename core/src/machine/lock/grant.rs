@@ -13,7 +13,7 @@ use crate::machine::store::records::{
     Session, Ticket, TicketAction,
 };
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::protocol::answer::{self, Blocker, Event, Refusal};
+use crate::protocol::answer::{self, Blocker, Refusal};
 use crate::protocol::command::{CommandId, Lifetime, Mode};
 use crate::protocol::key::{Key, is_limit_counter};
 use crate::protocol::lock_event::LockEventKind;
@@ -213,10 +213,10 @@ impl Machine {
 
     /// Ends a grant and its conversion, and marks its locks for [`Self::serve_marked_locks`], which
     /// the caller must then call.
-    pub(in crate::machine) fn end_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn end_grant(&mut self, at: Ref<Grant>) {
         self.return_item_to_channel(at, false);
         self.reopen_groups_of_grant(at);
-        self.detach_grant_from_holder(at, events);
+        self.detach_grant_from_holder(at);
         let user = self.grants.at(at).user;
         if user.is_some() {
             self.return_user_quota(user, self.grant_quota_count(at));
@@ -229,14 +229,10 @@ impl Machine {
     }
 
     /// Takes a grant from its holder, although its locks are not free yet. Its conversion ends.
-    pub(in crate::machine) fn detach_grant_from_holder(
-        &mut self,
-        at: Ref<Grant>,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn detach_grant_from_holder(&mut self, at: Ref<Grant>) {
         self.on_lease_changing(at);
         if let Some(ticket) = self.tickets.conversion_of(at) {
-            self.refuse_ticket(ticket, Refusal::NotHeld, events);
+            self.refuse_ticket(ticket, Refusal::NotHeld);
         }
         self.grants.remove_from_session(at, &mut self.sessions);
         self.on_owner_leaving_grant(at);
@@ -254,11 +250,7 @@ impl Machine {
     /// Serves the queues of all marked locks, whose holders or waiters have changed. Each claim
     /// that is first in all of its queues and fits is served, until there is none. If
     /// `dead_are_free`, removing expired claims does not use up the entry's room.
-    pub(in crate::machine) fn serve_marked_locks(
-        &mut self,
-        dead_are_free: bool,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn serve_marked_locks(&mut self, dead_are_free: bool) {
         while let Some(lock_at) = self.marked_locks.pop_front() {
             // The lock may have been removed since. If another one has its slot, that is served
             // without need.
@@ -266,9 +258,9 @@ impl Machine {
                 continue;
             }
             let marked_count = self.marked_locks.len();
-            let cost = self.dispatch_device(lock_at, events);
+            let cost = self.dispatch_device(lock_at);
             if let Some(queue) = self.locks.at(lock_at).queue {
-                self.serve_queue(queue, dead_are_free, events);
+                self.serve_queue(queue, dead_are_free);
             }
             self.spend_lock_budget(cost);
             self.searches.is_resumed = false;

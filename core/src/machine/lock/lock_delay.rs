@@ -25,24 +25,18 @@ use crate::base::time::ClusterTime;
 use crate::machine::Machine;
 use crate::machine::store::records::{Expiry, Grant, GrantState, OperatorCause, SessionEnding};
 use crate::machine::view::history::explanation::Explanation;
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::closure::ClosureKind;
 use crate::protocol::command::{Command, Force};
 use crate::protocol::key::Key;
 use crate::protocol::lock_event::LockEventKind;
-use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
 
 impl Machine {
     /// Takes a grant from its holder, and keeps its locks closed until this time. The caller must then
     /// call [`Self::serve_marked_locks`].
-    pub(super) fn begin_lock_delay(
-        &mut self,
-        at: Ref<Grant>,
-        until: ClusterTime,
-        events: &mut Vec<Event>,
-    ) {
+    pub(super) fn begin_lock_delay(&mut self, at: Ref<Grant>, until: ClusterTime) {
         let holder = self.holder_name(self.grants.at(at)).into();
         let kind = match until > self.stamp.plus(lock_delay_of(self.grants.at(at))) {
             true => ClosureKind::MinimumTime,
@@ -56,7 +50,7 @@ impl Machine {
         {
             self.tickets.request_sweep(grant.zone); // later levels leave this to `on_owner_leaving_grant`
         }
-        self.detach_grant_from_holder(at, events);
+        self.detach_grant_from_holder(at);
         self.grants.update(at, |grant| {
             grant.state = GrantState::Lost { until, closure };
             if closure.is_some() {
@@ -75,7 +69,6 @@ impl Machine {
         key: &Key,
         fence: Fence,
         at_least_ms: u64,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let plan = self.plan_release_at_least(zone, key, fence)?;
         let delayed = plan.whole_grant().and_then(|at| {
@@ -83,12 +76,12 @@ impl Machine {
             Some((at, until))
         });
         let Some((at, until)) = delayed else {
-            return Ok(self.execute_release_plan(plan, fence, events));
+            return Ok(self.execute_release_plan(plan, fence));
         };
         self.record_grant_event(at, LockEventKind::Released);
-        self.begin_lock_delay(at, until, events);
+        self.begin_lock_delay(at, until);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         Ok(Answer::Released {
             fence,
             already: false,
@@ -139,7 +132,6 @@ impl Machine {
         at: Ref<Grant>,
         command: &Command,
         force: &Force,
-        events: &mut Vec<Event>,
     ) -> Answer {
         let grant = self.grants.at(at);
         let answer = Answer::Forced {
@@ -163,9 +155,9 @@ impl Machine {
             LockEventKind::Freed,
             &Explanation::NONE.by_operator(Some(&operator)),
         );
-        self.end_grant(at, events);
+        self.end_grant(at);
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         answer
     }
 

@@ -16,42 +16,34 @@ impl Machine {
     /// Ends a grant without a request of its holder, or the lock delay of a grant that was lost
     /// earlier. If the client closed the session, it counts as a release. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn end_grant_as_lost(
-        &mut self,
-        at: Ref<Grant>,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn end_grant_as_lost(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
         if grant.is_lost() {
             self.record_grant_event(at, LockEventKind::Freed);
-            return self.end_grant(at, events);
+            return self.end_grant(at);
         }
         match self.session_ending_of(grant) {
             Some(SessionEnding::Closed) => {
                 self.record_grant_event(at, LockEventKind::Released);
-                self.end_grant(at, events);
+                self.end_grant(at);
             }
             Some(SessionEnding::Killed) => {
                 let explanation =
                     Explanation::NONE.by_operator(self.session_killer(grant.session()));
                 self.record_explained_grant_event(at, LockEventKind::Killed, &explanation);
-                self.take_grant_from_holder(at, Loss::Killed, events)
+                self.take_grant_from_holder(at, Loss::Killed)
             }
             Some(SessionEnding::Expired) | None => {
                 let explanation = self.explain_expiry(grant);
                 self.record_explained_grant_event(at, LockEventKind::Expired, &explanation);
-                self.take_grant_from_holder(at, Loss::Expired, events)
+                self.take_grant_from_holder(at, Loss::Expired)
             }
         }
     }
 
     /// Ends the revoked grants of a session whose time is over before the session's. They are lost,
     /// whatever happens to the session afterwards.
-    pub(in crate::machine) fn end_overdue_revoked_grants(
-        &mut self,
-        session: Ref<Session>,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn end_overdue_revoked_grants(&mut self, session: Ref<Session>) {
         if self.level < Level::IN_TIME {
             return;
         }
@@ -61,33 +53,28 @@ impl Machine {
         let overdue = revoked.filter(|at| !self.is_grant_alive(self.grants.at(*at)));
         let overdue: Vec<Ref<Grant>> = overdue.collect();
         for grant in overdue {
-            self.end_grant_as_lost(grant, events);
+            self.end_grant_as_lost(grant);
         }
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
     }
 
     /// Takes a grant whose end is recorded from its holder. Its locks are free at once, or after the lock
     /// delay. The caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn take_grant_from_holder(
-        &mut self,
-        at: Ref<Grant>,
-        loss: Loss,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn take_grant_from_holder(&mut self, at: Ref<Grant>, loss: Loss) {
         self.record_item_failure(at, FailureReport::from_loss(&loss));
-        self.emit_grant_lost(at, loss, events);
+        self.emit_grant_lost(at, loss);
         self.return_item_to_channel(at, true);
         let grant = self.grants.at(at);
         if grant.delay_ms == 0 {
-            return self.end_grant(at, events);
+            return self.end_grant(at);
         }
-        self.begin_lock_delay(at, self.stamp.plus(lock_delay_of(grant)), events);
+        self.begin_lock_delay(at, self.stamp.plus(lock_delay_of(grant)));
     }
 
-    fn emit_grant_lost(&self, at: Ref<Grant>, loss: Loss, events: &mut Vec<Event>) {
+    fn emit_grant_lost(&mut self, at: Ref<Grant>, loss: Loss) {
         let grant = self.grants.at(at);
         let session = grant.session().map(|session| self.sessions.at(session));
-        events.push(Event::Lost {
+        self.events.push(Event::Lost {
             zone: grant.zone,
             keys: self.grant_lock_keys(grant),
             fence: grant.fence,

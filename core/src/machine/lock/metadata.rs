@@ -11,13 +11,12 @@ use crate::machine::store::records::{Grant, LockMetadata};
 use crate::machine::view::history::explanation::Explanation;
 use crate::machine::view::history::taint_origins::TaintOrigin;
 use crate::machine::{LogPosition, Machine};
-use crate::protocol::answer::{Answer, Event, Refusal, Table as QuotaTable};
+use crate::protocol::answer::{Answer, Refusal, Table as QuotaTable};
 use crate::protocol::command::{Acquire, Command, Write};
 use crate::protocol::lock_event::LockEventKind;
 use crate::protocol::tag_edit::TagEdit;
 use crate::protocol::tags::Tags;
 use alloc::boxed::Box;
-use alloc::vec::Vec;
 use bytes::Bytes;
 
 /// The approximate size of a record without its texts.
@@ -188,11 +187,10 @@ impl Machine {
         origin: LogPosition,
         command: &Command,
         write: &Write,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let new = self.plan_metadata_write(origin, command, write)?;
         let version = new.version;
-        self.store_metadata(command, write, new, events);
+        self.store_metadata(command, write, new);
         Ok(Answer::Written { version })
     }
 
@@ -202,7 +200,6 @@ impl Machine {
         origin: LogPosition,
         command: &Command,
         edit: &TagEdit,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let old = self.metadata_or_blank(command.zone, edit.key.as_bytes());
         let changed = self.plan_tag_edit(origin, command, edit)?;
@@ -212,7 +209,7 @@ impl Machine {
             old: old.tags_for(edit),
             new: changed.tags_for(edit),
         };
-        self.store_metadata(command, &write, changed, events);
+        self.store_metadata(command, &write, changed);
         Ok(answer)
     }
 
@@ -239,13 +236,7 @@ impl Machine {
     }
 
     /// Stores the result of a write, and applies its taints to the claims that wait.
-    fn store_metadata(
-        &mut self,
-        command: &Command,
-        write: &Write,
-        new: LockMetadata,
-        events: &mut Vec<Event>,
-    ) {
+    fn store_metadata(&mut self, command: &Command, write: &Write, new: LockMetadata) {
         let old = self.metadata.get(new.zone, &new.key);
         let has_new_taints = old.map_or(!new.taints.is_empty(), |old| {
             old.taints != new.taints || old.refusing_taints != new.refusing_taints
@@ -279,7 +270,6 @@ impl Machine {
                 write.key.as_bytes(),
                 &old_labels,
                 has_new_taints,
-                events,
             );
         } else if has_new_taints || affects_pools {
             if affects_pools {
@@ -287,9 +277,9 @@ impl Machine {
                 self.marked_locks
                     .extend(self.locks.find(command.zone, write.key.as_bytes()));
             }
-            self.begin_taint_review(command.zone, events);
+            self.begin_taint_review(command.zone);
         }
-        self.serve_workers_of_channel(command.zone, &write.key, events);
+        self.serve_workers_of_channel(command.zone, &write.key);
     }
 
     pub(in crate::machine) fn plan_metadata_write(

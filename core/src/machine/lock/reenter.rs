@@ -15,7 +15,7 @@ use crate::machine::Machine;
 use crate::machine::store::holders_by_mode::{PackedMode, mode_covers};
 use crate::machine::store::records::{Grant, Hold, Lock, Session, Ticket};
 use crate::machine::view::history::explanation::Explanation;
-use crate::protocol::answer::{Blocker, Event, Refusal, Table as QuotaTable};
+use crate::protocol::answer::{Blocker, Refusal, Table as QuotaTable};
 use crate::protocol::claim_outcome::Outcome;
 use crate::protocol::command::Acquire;
 use crate::protocol::lock_set::LockSet;
@@ -117,21 +117,16 @@ impl Machine {
 
     /// Ends a ticket whose session now holds what the ticket waits for. The caller must then call
     /// [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn reenter_from_queue(
-        &mut self,
-        at: Ref<Ticket>,
-        again: Reentry,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn reenter_from_queue(&mut self, at: Ref<Ticket>, again: Reentry) {
         let ticket = self.tickets.at(at);
         let (requested, delay_ms) = (self.requested_lock_set(ticket), ticket.lock_delay_ms());
         match self.check_reentry(again, &requested) {
             Ok(grant) => {
                 self.reenter_grant(grant, delay_ms);
                 let ticket = self.remove_ticket(at, &Explanation::of(Outcome::Granted));
-                self.finish_granted_ticket((ticket.id, &ticket.requester), grant, events);
+                self.finish_granted_ticket((ticket.id, &ticket.requester), grant);
             }
-            Err(refusal) => self.refuse_ticket(at, refusal, events),
+            Err(refusal) => self.refuse_ticket(at, refusal),
         }
     }
 

@@ -5,10 +5,9 @@ use crate::base::ids::{Fence, ZoneId};
 use crate::machine::Machine;
 use crate::machine::delivery::request_dedup::RequestSource;
 use crate::machine::store::records::Grant;
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::key::Key;
 use crate::protocol::lock_event::LockEventKind;
-use alloc::vec::Vec;
 
 /// What a release ends.
 #[derive(Clone, Copy, Debug)]
@@ -38,25 +37,19 @@ impl Machine {
         fence: Fence,
         all: bool,
         from: RequestSource,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
         let is_known = !matches!(from, RequestSource::Anonymous);
         let plan = self.plan_release(zone, key, fence, all, is_known)?;
-        Ok(self.execute_release_plan(plan, fence, events))
+        Ok(self.execute_release_plan(plan, fence))
     }
 
-    pub(super) fn execute_release_plan(
-        &mut self,
-        plan: ReleasePlan,
-        fence: Fence,
-        events: &mut Vec<Event>,
-    ) -> Answer {
+    pub(super) fn execute_release_plan(&mut self, plan: ReleasePlan, fence: Fence) -> Answer {
         let (already, entered) = match plan {
             ReleasePlan::AlreadyEnded(None) => (true, 0),
             ReleasePlan::AlreadyEnded(Some(dead)) => {
                 self.budget.allow_at_least_one_lock();
-                self.end_grant_as_lost(dead, events);
-                self.serve_marked_locks(false, events);
+                self.end_grant_as_lost(dead);
+                self.serve_marked_locks(false);
                 (true, 0)
             }
             ReleasePlan::Reentry(at) => {
@@ -64,7 +57,7 @@ impl Machine {
                 (false, self.grants.at(at).entered)
             }
             ReleasePlan::Grant(at) => {
-                self.release_grant(at, events);
+                self.release_grant(at);
                 (false, 0)
             }
         };
@@ -76,12 +69,12 @@ impl Machine {
     }
 
     /// Ends a live grant for its holder, and serves the claims that wait for it.
-    pub(in crate::machine) fn release_grant(&mut self, at: Ref<Grant>, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn release_grant(&mut self, at: Ref<Grant>) {
         self.budget.allow_at_least_one_lock();
         self.remove_taken_grant_record(at);
         self.record_grant_event(at, LockEventKind::Released);
-        self.end_grant(at, events);
-        self.serve_marked_locks(false, events);
+        self.end_grant(at);
+        self.serve_marked_locks(false);
     }
 
     /// What a release would end, without changing anything.

@@ -48,7 +48,6 @@ impl Machine {
         at: Ref<Grant>,
         (command, force): (&Command, &Force),
         until: ClusterTime,
-        events: &mut Vec<Event>,
     ) -> Answer {
         let operator = OperatorCause::new(command, &force.cause);
         let stored = self.records_outcomes().then(|| operator.clone());
@@ -59,7 +58,7 @@ impl Machine {
             &Explanation::NONE.by_operator(Some(&operator)),
         );
         let grant = self.grants.at(at);
-        events.push(Event::Revoked {
+        self.events.push(Event::Revoked {
             zone: grant.zone,
             keys: self.grant_lock_keys(grant),
             fence: grant.fence,
@@ -73,9 +72,9 @@ impl Machine {
             hard: false,
         };
         if let Some(ticket) = self.tickets.conversion_of(at) {
-            self.refuse_ticket(ticket, Refusal::Revoked, events);
+            self.refuse_ticket(ticket, Refusal::Revoked);
             self.budget.allow_at_least_one_lock();
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
         }
         answer
     }

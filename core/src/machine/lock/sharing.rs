@@ -4,11 +4,10 @@ use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::store::records::Lock;
-use crate::protocol::answer::{Answer, Event, Refusal};
+use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;
-use alloc::vec::Vec;
 
 impl Machine {
     /// The lock of a part. The first claim for a lock decides how it is shared.
@@ -64,14 +63,13 @@ impl Machine {
         zone: ZoneId,
         key: &Key,
         capacity: u32,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.refresh_and_find_lock(zone, key, events);
+        self.refresh_and_find_lock(zone, key);
         let at = self.require_permit_lock(zone, key)?;
         self.locks.set_capacity(at, capacity);
         self.budget.allow_at_least_one_lock();
         self.marked_locks.push_back(at);
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         Ok(Answer::Resized { capacity })
     }
 

@@ -18,7 +18,7 @@ use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::Machine;
 use crate::machine::store::records::{DeferredTask, Lock, Ticket};
-use crate::protocol::answer::{Event, Refusal};
+use crate::protocol::answer::Refusal;
 use crate::protocol::command::Acquire;
 use crate::protocol::key::{Key, KeyKind, is_limit_counter};
 use crate::protocol::lock_set::{LockSet, Part};
@@ -211,20 +211,16 @@ impl Machine {
     }
 
     /// Changes a claim for the present taints. The caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn apply_taints_to_ticket(
-        &mut self,
-        at: Ref<Ticket>,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn apply_taints_to_ticket(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         if !self.has_outdated_taints(ticket) {
             return;
         }
         if ticket.offered {
-            return self.withdraw_offer(at, events);
+            return self.withdraw_offer(at);
         }
         if let Some(taints) = self.taints_refusing(ticket) {
-            return self.refuse_ticket(at, Refusal::Tainted { taints }, events);
+            return self.refuse_ticket(at, Refusal::Tainted { taints });
         }
         let is_blocked = match ticket.is_any_of_claim() {
             true => !self.wait_for_untainted_locks(at),
@@ -232,7 +228,7 @@ impl Machine {
         };
         if !is_blocked && self.may_deadlock_at_old_turn(self.tickets.at(at)) {
             self.spend_lock_budget(KEYS_A_DEADLOCK_SEARCH);
-            if !self.avoid_deadlock_at_old_turn(at, events) {
+            if !self.avoid_deadlock_at_old_turn(at) {
                 return;
             }
         }
@@ -288,13 +284,13 @@ impl Machine {
     }
 
     /// Begins a review after the taints of a lock or a prefix have changed.
-    pub(in crate::machine) fn begin_taint_review(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn begin_taint_review(&mut self, zone: ZoneId) {
         if let Some(running) = self.taint_reviews.get_mut(&zone) {
             running.needs_rerun = true;
         } else if self.level >= Level::VERSION_0_3 {
             self.taint_reviews.insert(zone, TaintReview::default());
             self.budget.allow_at_least_one_lock();
-            self.continue_taint_review(zone, events);
+            self.continue_taint_review(zone);
         }
     }
 
@@ -342,11 +338,7 @@ impl Machine {
     }
 
     /// Visits as many claims as the entry's budget allows.
-    pub(in crate::machine) fn continue_taint_review(
-        &mut self,
-        zone: ZoneId,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn continue_taint_review(&mut self, zone: ZoneId) {
         let is_finished = loop {
             let Some(review) = self.taint_reviews.get_mut(&zone) else {
                 return;
@@ -370,7 +362,7 @@ impl Machine {
                     if review.selected.pop_first().is_none() {
                         review.last_checked = self.tickets.at(at).id;
                     }
-                    self.review_ticket_taints(at, events);
+                    self.review_ticket_taints(at);
                 }
             }
         };
@@ -378,7 +370,7 @@ impl Machine {
             self.taint_reviews.remove(&zone);
         }
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         if !is_finished {
             // If that one key were left, the entry would go on with this review.
             self.spend_lock_budget(1);
@@ -386,13 +378,13 @@ impl Machine {
         }
     }
 
-    fn review_ticket_taints(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+    fn review_ticket_taints(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         let taints = ticket.taints.as_ref();
         let skipped = taints.map_or(0, |it| it.skipped_locks.len());
         let is_for_pool = ticket.pool_class().is_some();
         self.spend_lock_budget(self.requested_lock_keys(ticket).count() + skipped);
-        self.apply_taints_to_ticket(at, events);
+        self.apply_taints_to_ticket(at);
         if is_for_pool
             && self
                 .tickets
@@ -400,7 +392,7 @@ impl Machine {
                 .is_some_and(Ticket::is_blocked_by_taint)
             && self.replace_lost_devices(at)
         {
-            self.apply_taints_to_ticket(at, events);
+            self.apply_taints_to_ticket(at);
         }
     }
 }

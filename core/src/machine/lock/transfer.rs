@@ -30,9 +30,8 @@ impl Machine {
         key: &Key,
         fence: Fence,
         to: TicketId,
-        events: &mut Vec<Event>,
     ) -> Result<Answer, Refusal> {
-        self.refresh_and_find_lock(zone, key, events);
+        self.refresh_and_find_lock(zone, key);
         let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
         self.narrow_ticket(ticket, Some(grant));
         if self.tickets.at(ticket).is_blocked_by_taint() {
@@ -44,16 +43,16 @@ impl Machine {
             LockEventKind::Released,
             &Explanation::of(Outcome::Transferred),
         );
-        self.end_grant(grant, events);
+        self.end_grant(grant);
         let needs_no_offer = self.can_skip_offer(ticket);
         self.offer_locks(ticket);
         if needs_no_offer {
-            self.grant_ticket(ticket, events);
+            self.grant_ticket(ticket);
         } else {
-            events.push(Event::Offered { ticket: to });
+            self.events.push(Event::Offered { ticket: to });
         }
         self.budget.allow_at_least_one_lock();
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         Ok(Answer::Transferred { fence, to })
     }
 

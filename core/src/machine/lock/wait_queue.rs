@@ -196,7 +196,6 @@ impl Machine {
         &mut self,
         queue_at: Ref<WaitQueue>,
         dead_are_free: bool,
-        events: &mut Vec<Event>,
     ) {
         let Some(front) = self.queues.next_to_serve(self.queues.at(queue_at)) else {
             return;
@@ -207,7 +206,7 @@ impl Machine {
         let ticket = self.tickets.at(at);
         if alive && self.awaits_taint_review(ticket) {
             return match self.try_spend_budget_on_ticket(at, false) {
-                true => self.apply_taints_to_ticket(at, events),
+                true => self.apply_taints_to_ticket(at),
                 false => self.defer_serving_queue(queue_at),
             };
         }
@@ -216,12 +215,12 @@ impl Machine {
         }
         if alive && let Some(owned) = self.ticket_owned_refusal(ticket, None) {
             return match self.try_spend_budget_on_ticket(at, false) {
-                true => self.refuse_ticket(at, owned, events),
+                true => self.refuse_ticket(at, owned),
                 false => self.defer_serving_queue(queue_at),
             };
         }
         if let Some(requested) = ticket.requested_locks().filter(|_| alive).cloned() {
-            return self.serve_indirect_claim(queue_at, (at, &requested), events);
+            return self.serve_indirect_claim(queue_at, (at, &requested));
         }
         let beyond = self.capacity_exceeded_by_claim(ticket);
         let again = self.find_reentry_for_ticket(ticket);
@@ -236,24 +235,24 @@ impl Machine {
             return;
         }
         if !alive {
-            self.expire_ticket(at, events);
+            self.expire_ticket(at);
         } else if let Some(again) = again {
-            self.reenter_from_queue(at, again, events);
+            self.reenter_from_queue(at, again);
         } else if self.shared.access(self.tickets.at(at).zone) == Access::Frozen {
             let refusal = self.closed_zone_refusal(self.tickets.at(at).zone);
-            self.refuse_ticket(at, refusal, events);
+            self.refuse_ticket(at, refusal);
         } else if let Some(capacity) = beyond {
-            self.refuse_ticket(at, Refusal::HasCapacity { capacity }, events);
+            self.refuse_ticket(at, Refusal::HasCapacity { capacity });
         } else if let Some(by) = stuck {
-            self.refuse_ticket(at, Refusal::UpgradeDeadlock { by }, events);
+            self.refuse_ticket(at, Refusal::UpgradeDeadlock { by });
         } else if self.can_skip_offer(at) {
             self.narrow_ticket(at, None);
-            self.grant_ticket(at, events);
-        } else if self.pass_over_unless_present(at, events) {
+            self.grant_ticket(at);
+        } else if self.pass_over_unless_present(at) {
             self.narrow_ticket(at, None);
             self.offer_locks(at);
             let ticket = self.tickets.at(at).id;
-            events.push(Event::Offered { ticket });
+            self.events.push(Event::Offered { ticket });
         }
     }
 
@@ -300,11 +299,7 @@ impl Machine {
 
     /// Removes offers that were not confirmed in time, so that they block no claim. They are first
     /// in their queue, ordered by their end.
-    pub(in crate::machine) fn drop_expired_offers(
-        &mut self,
-        queue_at: Ref<WaitQueue>,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn drop_expired_offers(&mut self, queue_at: Ref<WaitQueue>) {
         while let Some(first) = self.queues.first(self.queues.at(queue_at)) {
             let at = self.queues.entry(first).ticket;
             let ticket = self.tickets.at(at);
@@ -312,7 +307,7 @@ impl Machine {
             if !is_due || !self.try_spend_budget_on_ticket(at, true) {
                 return;
             }
-            self.expire_ticket(at, events);
+            self.expire_ticket(at);
         }
     }
 
@@ -338,11 +333,7 @@ impl Machine {
 
     /// Turns a waiting claim into a grant, whose ttl starts at once. A static grant lives with its
     /// session if no client could be told of it. The caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn grant_ticket(
-        &mut self,
-        at: Ref<Ticket>,
-        events: &mut Vec<Event>,
-    ) -> Answer {
+    pub(in crate::machine) fn grant_ticket(&mut self, at: Ref<Ticket>) -> Answer {
         let has_callers = self.prune_and_check_callers(at);
         let ticket = self.tickets.at(at);
         let mut claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).collect();
@@ -357,7 +348,7 @@ impl Machine {
         }
         self.history.set_served_claim_start(Some(ticket.since));
         let grant = match ticket.action {
-            TicketAction::Convert(old) => self.upgrade_grant(old, &claimed, request, events),
+            TicketAction::Convert(old) => self.upgrade_grant(old, &claimed, request),
             TicketAction::Acquire(mut options) => {
                 if !has_callers && session.is_some() {
                     options.lifetime = Lifetime::Session;
@@ -381,7 +372,7 @@ impl Machine {
             }
         };
         self.history.set_served_claim_start(None);
-        self.finish_granted_ticket((ticket.id, &ticket.requester), grant, events)
+        self.finish_granted_ticket((ticket.id, &ticket.requester), grant)
     }
 
     /// Ends a served ticket, and answers with its grant.
@@ -389,12 +380,11 @@ impl Machine {
         &mut self,
         (ticket, requester): (TicketId, &Requester),
         grant: Ref<Grant>,
-        events: &mut Vec<Event>,
     ) -> Answer {
         let fence = self.grants.at(grant).fence;
         self.set_final_outcome(requester, RequestOutcome::Granted { fence });
         let answer = Answer::Granted(self.describe_grant(grant, self.held_lock_set(grant), false));
-        events.push(Event::Ended {
+        self.events.push(Event::Ended {
             ticket,
             answer: answer.clone(),
         });
@@ -404,17 +394,17 @@ impl Machine {
     /// Ends a ticket whose wait is over, with the reason. If only its offer is over, or its server
     /// left the cluster, the claim is passed over. A worker stays until its search is finished. The
     /// caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn expire_ticket(&mut self, at: Ref<Ticket>, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn expire_ticket(&mut self, at: Ref<Ticket>) {
         if self.extend_worker_wait(at) {
             return;
         }
         self.mark_servers_unresponsive(at);
         if self.waits_past_deadline(self.tickets.at(at)) {
-            return self.on_caller_missing(at, events);
+            return self.on_caller_missing(at);
         }
         let abandoned = self.abandoned_request(self.tickets.at(at));
         let refusal = self.wait_end_refusal(self.tickets.at(at));
-        self.refuse_ticket(at, refusal, events);
+        self.refuse_ticket(at, refusal);
         if let Some(request) = abandoned {
             self.requests.remove_expired(request);
         }
@@ -445,14 +435,9 @@ impl Machine {
     }
 
     /// Ends a ticket without a grant. The caller must then call [`Self::serve_marked_locks`].
-    pub(in crate::machine) fn refuse_ticket(
-        &mut self,
-        at: Ref<Ticket>,
-        refusal: Refusal,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn refuse_ticket(&mut self, at: Ref<Ticket>, refusal: Refusal) {
         let explanation = self.explain_failed_wait(self.tickets.at(at), &refusal);
-        self.refuse_explained_ticket(at, refusal, &explanation, events);
+        self.refuse_explained_ticket(at, refusal, &explanation);
     }
 
     /// Like [`Self::refuse_ticket`], if the history has more to tell than the refusal.
@@ -461,7 +446,6 @@ impl Machine {
         at: Ref<Ticket>,
         refusal: Refusal,
         explanation: &Explanation,
-        events: &mut Vec<Event>,
     ) {
         let ticket = self.remove_ticket(at, explanation);
         let answer = Answer::Refused(refusal);
@@ -472,7 +456,7 @@ impl Machine {
         if let Some(request) = ticket.keyed_request() {
             self.start_request_expiry(request);
         }
-        events.push(Event::Ended {
+        self.events.push(Event::Ended {
             ticket: ticket.id,
             answer,
         });

@@ -177,20 +177,20 @@ impl Machine {
     /// A session that stayed would be kept alive by its client, which would go on relying on locks
     /// that it got after the backup. A waiting claim may have been served since.
     fn end_waits_and_sessions(&mut self) {
-        let events = &mut Vec::new();
         self.budget = WorkBudget::new(usize::MAX, usize::MAX, usize::MAX);
         // All of them before any queue is served, so that none is granted.
         let tickets: Vec<_> = self.tickets.iter().map(|(at, _)| at).collect();
         for at in tickets {
-            self.refuse_ticket(at, Refusal::Cancelled, events);
+            self.refuse_ticket(at, Refusal::Cancelled);
         }
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         self.schedule_requested_sweeps();
-        self.run_deferred_work(events);
+        self.run_deferred_work();
         let sessions: Vec<_> = self.sessions.iter().map(|(at, _)| at).collect();
         for at in sessions {
-            self.end_session(at, SessionEnding::Expired, events);
+            self.end_session(at, SessionEnding::Expired);
         }
         self.users.remove_idle();
+        self.events.clear(); // their clients wait at the old cluster
     }
 }

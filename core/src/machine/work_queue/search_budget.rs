@@ -5,7 +5,7 @@ use crate::base::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::store::records::{Ticket, WaitQueue};
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::protocol::answer::{Event, Refusal};
+use crate::protocol::answer::Refusal;
 use crate::protocol::key::KeyKind;
 use crate::protocol::lock_set::LockSet;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -92,16 +92,12 @@ impl Machine {
     }
 
     /// Serves a queue that was left to this entry.
-    pub(in crate::machine) fn resume_postponed_queue(
-        &mut self,
-        queue: Ref<WaitQueue>,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn resume_postponed_queue(&mut self, queue: Ref<WaitQueue>) {
         self.queues.set_deferred(queue, false);
         self.searches.resumed = Some(queue);
         self.marked_locks.push_back(self.queues.at(queue).lock);
         self.searches.is_resumed = self.marked_locks.len() == 1;
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
         self.searches.resumed = None;
     }
 

@@ -12,7 +12,6 @@ use crate::machine::Machine;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::records::Lock;
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::protocol::answer::Event;
 use crate::protocol::key::{Key, KeyKind, LIMIT_NAME, QUEUE_NAME, reserved_pair_text};
 use crate::protocol::lock_set::Part;
 use crate::protocol::selector::Selector;
@@ -125,16 +124,11 @@ impl Machine {
     }
 
     /// Serves the workers that accept a channel, after its items or its taints have changed.
-    pub(in crate::machine) fn serve_workers_of_channel(
-        &mut self,
-        zone: ZoneId,
-        channel: &Key,
-        events: &mut Vec<Event>,
-    ) {
+    pub(in crate::machine) fn serve_workers_of_channel(&mut self, zone: ZoneId, channel: &Key) {
         if !self.workers.is_empty() {
             self.mark_workers_of_channel(zone, channel.as_bytes());
             self.budget.allow_at_least_one_lock();
-            self.serve_marked_locks(false, events);
+            self.serve_marked_locks(false);
         }
     }
 

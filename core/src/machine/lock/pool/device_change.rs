@@ -8,7 +8,6 @@ use crate::base::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{DeferredTask, Grant};
-use crate::protocol::answer::Event;
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;
 use alloc::vec::Vec;
@@ -21,7 +20,6 @@ impl Machine {
         key: &[u8],
         old: &[u8],
         has_new_taints: bool,
-        events: &mut Vec<Event>,
     ) {
         let labels = self.metadata_or_blank(zone, key).labels;
         if !has_new_taints && *labels == *old {
@@ -33,7 +31,7 @@ impl Machine {
         });
         if (affects_pools || has_new_taints) && self.select_claims_of_lock(zone, key) {
             self.budget.allow_at_least_one_lock();
-            self.continue_taint_review(zone, events);
+            self.continue_taint_review(zone);
         }
     }
 

@@ -11,7 +11,7 @@ use crate::machine::lock::grant::ClaimedLock;
 use crate::machine::store::holders_by_mode::PackedMode;
 use crate::machine::store::records::{Lock, LockMetadata, Ticket};
 use crate::machine::store::wait_queue_order::QueueKey;
-use crate::protocol::answer::{Blocker, Event};
+use crate::protocol::answer::Blocker;
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;
 use crate::protocol::lock_set::Part;
@@ -100,11 +100,7 @@ impl Machine {
 
     /// Adds the claim that is next for a device to its queue. Returns the cost in keys, which the caller
     /// charges after serving the queue, so that the smallest budget is enough for both.
-    pub(in crate::machine) fn dispatch_device(
-        &mut self,
-        at: Ref<Lock>,
-        events: &mut Vec<Event>,
-    ) -> usize {
+    pub(in crate::machine) fn dispatch_device(&mut self, at: Ref<Lock>) -> usize {
         let lock = self.locks.at(at);
         let zone = lock.zone;
         let Some(device) = self.device_in_demand(zone, &lock.key) else {
@@ -127,7 +123,7 @@ impl Machine {
         let short = Vec::from_iter(self.claims_short_of(device));
         let mut cost = self.pool_term_count(zone) / self.terms_a_key();
         for ticket in short {
-            cost += self.add_candidate(ticket, key.clone(), events);
+            cost += self.add_candidate(ticket, key.clone());
         }
         let next = self
             .metadata
@@ -136,19 +132,14 @@ impl Machine {
         let next = next.filter(|it| {
             self.is_first_in_queue(self.tickets.at(*it).queue_key_when_connected(), at)
         });
-        cost + next.map_or(0, |ticket| self.add_candidate(ticket, key, events))
+        cost + next.map_or(0, |ticket| self.add_candidate(ticket, key))
     }
 
     /// Lets a claim wait for a device instead of its least useful candidate, and returns the cost in keys.
     /// The caller must then call [`Self::serve_marked_locks`].
-    pub(super) fn add_candidate(
-        &mut self,
-        at: Ref<Ticket>,
-        key: Key,
-        events: &mut Vec<Event>,
-    ) -> usize {
+    pub(super) fn add_candidate(&mut self, at: Ref<Ticket>, key: Key) -> usize {
         if self.awaits_taint_review(self.tickets.at(at)) {
-            self.apply_taints_to_ticket(at, events);
+            self.apply_taints_to_ticket(at);
         }
         let ticket = self.tickets.at(at);
         let is_new = self
@@ -176,7 +167,7 @@ impl Machine {
         self.leave_queues(at, |lock| left.iter().any(|it| it.lock == lock));
         let has_joined = self.join_queues_while(at, Vec::from([Part { key, mode }]), |_, _| true);
         assert!(has_joined, "a device that permits share is no candidate");
-        self.apply_taints_to_ticket(at, events);
+        self.apply_taints_to_ticket(at);
         cost
     }
 

@@ -12,7 +12,6 @@ use crate::base::ids::ZoneId;
 use crate::machine::Machine;
 use crate::machine::store::Devices;
 use crate::machine::store::records::{DeferredTask, LockMetadata, Ticket};
-use crate::protocol::answer::Event;
 use crate::protocol::command::Mode;
 use crate::protocol::key::Key;
 use alloc::collections::BTreeSet;
@@ -98,16 +97,16 @@ impl Machine {
     }
 
     /// Begins the sweeps and reviews that an entry has requested, with the rest of its budget.
-    pub(in crate::machine) fn begin_requested_sweeps(&mut self, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn begin_requested_sweeps(&mut self) {
         self.dispatch_overflowed_claims();
         let mut zones = self.schedule_requested_sweeps();
         zones.extend(self.zones_with_selected_claims());
         for zone in zones {
-            self.run_zone_deferred_work(zone, events);
+            self.run_zone_deferred_work(zone);
             if self.level >= Level::VERSION_0_6 && self.tickets.requested_sweep(zone).is_some() {
                 // A review has set a claim aside.
                 self.schedule_requested_sweeps();
-                self.run_zone_deferred_work(zone, events);
+                self.run_zone_deferred_work(zone);
             }
         }
         self.schedule_requested_sweeps();
@@ -135,7 +134,7 @@ impl Machine {
     }
 
     /// Visits as many devices as the entry's budget allows.
-    pub(in crate::machine) fn continue_sweep(&mut self, zone: ZoneId, events: &mut Vec<Event>) {
+    pub(in crate::machine) fn continue_sweep(&mut self, zone: ZoneId) {
         let mut sweep = self.sweeps.get(&zone).cloned().unwrap_or_default();
         let mut terms = self.swept_term_count(zone, &sweep.scope);
         while !self.budget.is_used_up() {
@@ -149,7 +148,7 @@ impl Machine {
             let Some(last) = wanted.or(batch.last()) else {
                 let Some(next) = sweep.next else {
                     self.sweeps.remove(&zone);
-                    return self.finish_pass(claims, events);
+                    return self.finish_pass(claims);
                 };
                 let has_own_end = self.level >= Level::VERSION_0_6;
                 sweep = DeviceSweep {
@@ -159,14 +158,14 @@ impl Machine {
                 };
                 if has_own_end {
                     self.sweeps.insert(zone, sweep.clone());
-                    self.finish_pass(claims, events);
+                    self.finish_pass(claims);
                     terms = self.swept_term_count(zone, &sweep.scope);
                 }
                 continue;
             };
             sweep.last_visited = last.key.to_vec();
             if wanted.is_some() {
-                self.visit_device(zone, &sweep.last_visited, events);
+                self.visit_device(zone, &sweep.last_visited);
             }
             self.spend_lock_budget(terms.div_ceil(self.terms_a_key()));
         }
@@ -248,33 +247,33 @@ impl Machine {
                 .all(|key| self.has_lost_device(ticket, key))
     }
 
-    fn visit_device(&mut self, zone: ZoneId, key: &[u8], events: &mut Vec<Event>) {
+    fn visit_device(&mut self, zone: ZoneId, key: &[u8]) {
         let device = self.metadata.get(zone, key).into_iter();
         for at in Vec::from_iter(device.flat_map(|it| self.claims_short_of(it))) {
-            let cost = self.add_candidate(at, Key::copied(key), events);
+            let cost = self.add_candidate(at, Key::copied(key));
             self.spend_lock_budget(cost);
         }
         self.mark_device(zone, key);
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
     }
 
     /// Those of the claims that are still set aside have too few devices for certain, and stop keeping them.
-    fn finish_pass(&mut self, mut claims: Vec<Ref<Ticket>>, events: &mut Vec<Event>) {
+    fn finish_pass(&mut self, mut claims: Vec<Ref<Ticket>>) {
         claims.retain(|at| self.tickets.at(*at).is_blocked_by_taint());
         for at in claims {
             self.spend_lock_budget(self.claimed_lock_count(at));
-            self.apply_taints_to_ticket(at, events);
+            self.apply_taints_to_ticket(at);
             let ticket = self.tickets.at(at);
             let has_seen_all = ticket
                 .pool_class()
                 .is_some_and(|it| !self.awaits_sweep(ticket.zone, it));
             if has_seen_all && self.has_booking_lost_all_devices(ticket) {
-                self.expire_ticket(at, events);
+                self.expire_ticket(at);
             } else {
                 let locks = Vec::from_iter(self.claimed_locks(ticket).map(|it| it.lock));
                 self.marked_locks.extend(locks);
             }
         }
-        self.serve_marked_locks(false, events);
+        self.serve_marked_locks(false);
     }
 }
