@@ -50,7 +50,7 @@ use apply::state_digests::StateDigests;
 use bytes::Bytes;
 use input::{DiskSpace, Input};
 use level_upgrade::LevelUpgrade;
-use output::{Failure, HaltReason, OperatorEvent, Output, Reply};
+use output::{Failure, HaltReason, LogPoint, OperatorEvent, Output, QueryResult, Reply};
 use pending_commands::PendingCommands;
 use pending_commands::offer_timers::OfferTimers;
 use pending_commands::restart_cleanup::RestartCleanup;
@@ -607,6 +607,15 @@ impl Node {
 
     fn reply(&mut self, tag: Tag, reply: Reply) {
         self.out.push(Output::Reply { tag, reply });
+    }
+
+    /// The reply with a result that is true of the applied state.
+    const fn read_reply(&self, result: QueryResult) -> Reply {
+        let point = LogPoint {
+            slot: self.machine.applied(),
+            stamp: self.machine.stamp(),
+        };
+        Reply::Read(point, result)
     }
 
     /// Answers a request that got no answer from the log.

@@ -37,9 +37,9 @@ pub use lock_search::LockSearch;
 pub(crate) use lock_view::lock_text_bytes;
 pub use pool_search::PoolSearch;
 pub use session_contents::SessionContents;
-pub use session_list::{SessionPage, SessionQuery};
+pub use session_list::SessionQuery;
 pub use sort_order::Order;
-pub use waiting_claim_list::{TicketPage, TicketQuery};
+pub use waiting_claim_list::TicketQuery;
 
 mod claim_filter;
 mod claim_page;

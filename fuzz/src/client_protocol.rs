@@ -6,7 +6,9 @@ use bytes::BytesMut;
 use tenure_core::base::ids::{ClusterId, NodeId, RequestId, SessionId};
 use tenure_core::config::{Config, Member, Principal};
 use tenure_core::node::input::{ClientRequest, Token};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{
+    Failure, LogPoint, QueryResult, Reply, SessionHoldings, Verification,
+};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::wire::client::{
     AnswerError, ClientConnection, IncomingRequest, REQUESTS_MAX, ReadPoint, Response,
@@ -262,43 +264,55 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
             unheard: None,
         },
         ServerMessage::Lock(ReadPoint { slot, stamp, .. }, view) => {
-            Reply::Lock { view, slot, stamp }
+            Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(view))
         }
-        ServerMessage::Verdict(ReadPoint { slot, stamp, .. }, verdict) => Reply::Verdict {
-            lock_delay_ms: 0,
-            verdict,
-            slot,
-            stamp,
-        },
+        ServerMessage::Verdict(ReadPoint { slot, stamp, .. }, verdict) => Reply::Read(
+            LogPoint { slot, stamp },
+            QueryResult::Verdict(Verification {
+                lock_delay_ms: 0,
+                verdict,
+            }),
+        ),
         ServerMessage::Locks(ReadPoint { slot, stamp, .. }, page) => {
-            Reply::Locks { page, slot, stamp }
+            Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(page))
         }
-        ServerMessage::Position(ReadPoint { slot, stamp, .. }, position) => Reply::Position {
-            place: position,
-            slot,
-            stamp,
-        },
+        ServerMessage::Position(ReadPoint { slot, stamp, .. }, position) => {
+            Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(position))
+        }
         ServerMessage::Limits(ReadPoint { slot, stamp, .. }, page) => {
             let page = Ok(page);
-            Reply::Limits { page, slot, stamp }
+            Reply::Read(LogPoint { slot, stamp }, QueryResult::Limits(page))
         }
         ServerMessage::Items(ReadPoint { slot, stamp, .. }, page) => {
-            Reply::Items { page, slot, stamp }
+            Reply::Read(LogPoint { slot, stamp }, QueryResult::Items(page))
         }
         ServerMessage::Queues(ReadPoint { slot, stamp, .. }, page) => {
-            Reply::Queues { page, slot, stamp }
+            Reply::Read(LogPoint { slot, stamp }, QueryResult::Queues(page))
         }
-        ServerMessage::OwnedGrant { proof, slot } => Reply::OwnedGrant { proof, slot },
-        ServerMessage::Events { page, slot, stamp } => Reply::Events { page, slot, stamp },
+        ServerMessage::OwnedGrant { proof, slot } => Reply::Read(
+            LogPoint {
+                slot,
+                ..LogPoint::default()
+            },
+            QueryResult::OwnedGrant(proof),
+        ),
+        ServerMessage::Events { page, slot, stamp } => {
+            Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(page))
+        }
         ServerMessage::SessionContents {
             contents,
             tokens,
             slot,
-        } => Reply::SessionContents {
-            contents: Ok(contents),
-            tokens,
-            slot,
-        },
+        } => Reply::Read(
+            LogPoint {
+                slot,
+                ..LogPoint::default()
+            },
+            QueryResult::SessionContents(SessionHoldings {
+                contents: Ok(contents),
+                tokens,
+            }),
+        ),
         ServerMessage::Hello { .. }
         | ServerMessage::Explained(..)
         | ServerMessage::Pong

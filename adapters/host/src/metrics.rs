@@ -339,43 +339,15 @@ impl RequestMetrics {
     }
 }
 
-const fn refusal_code(reply: &Reply) -> Option<Code> {
+fn refusal_code(reply: &Reply) -> Option<Code> {
     match reply {
         Reply::Decided {
             answer: Answer::Refused(refusal),
             ..
-        }
-        | Reply::SessionContents {
-            contents: Err(refusal),
-            ..
-        }
-        | Reply::Limits {
-            page: Err(refusal), ..
         } => Some(codes::of_refusal(refusal)),
+        Reply::Read(_, result) => result.refusal().map(codes::of_refusal),
         Reply::Failed(failure) => Some(codes::of_failure(failure)),
-        Reply::Decided { .. }
-        | Reply::SessionContents { .. }
-        | Reply::Resumed
-        | Reply::Config { .. }
-        | Reply::Lock { .. }
-        | Reply::Verdict { .. }
-        | Reply::OwnedGrant { .. }
-        | Reply::Locks { .. }
-        | Reply::Events { .. }
-        | Reply::History(_)
-        | Reply::Position { .. }
-        | Reply::DryRun { .. }
-        | Reply::Sessions { .. }
-        | Reply::Waiting { .. }
-        | Reply::Limits { .. }
-        | Reply::Items { .. }
-        | Reply::Queues { .. }
-        | Reply::Servers { .. }
-        | Reply::Snapshot { .. }
-        | Reply::Extract(_)
-        | Reply::WaiterNames(_)
-        | Reply::RequestState { .. }
-        | Reply::Me { .. } => None,
+        Reply::Decided { .. } | Reply::Resumed => None,
     }
 }
 

@@ -39,7 +39,7 @@ use tenure_core::base::token::{Bound, Token, TokenText};
 use tenure_core::base::value_parsers;
 use tenure_core::config::{Config, Identity, Principal};
 use tenure_core::node::input::{ClientRequest, Query, Request, RequestTiming};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, LogPoint, QueryResult, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
@@ -59,6 +59,7 @@ mod grant_proof;
 mod if_match;
 pub(crate) mod item_list_key;
 pub(crate) mod late_copies;
+pub(crate) mod query_results;
 pub(crate) mod retry_identity;
 mod session_proof;
 mod zone_lookup;
@@ -603,7 +604,7 @@ pub(crate) fn answer_to_problem(answer: Answer, slot: Slot) -> Problem {
 pub(crate) fn reply_to_problem(reply: Reply) -> Problem {
     match reply {
         Reply::Failed(failure) => Problem::from_failure(&failure),
-        Reply::DryRun { outcome, slot, .. } => {
+        Reply::Read(LogPoint { slot, .. }, QueryResult::DryRun(outcome)) => {
             Problem::Explained(Box::new(dry_run::dry_run_response(outcome, &[], slot)))
         }
         reply => {

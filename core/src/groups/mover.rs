@@ -14,7 +14,7 @@ use crate::config::{
 };
 use crate::machine::snapshot::hash_chunks;
 use crate::node::input::{ClientRequest, Query};
-use crate::node::output::Reply;
+use crate::node::output::{QueryResult, Reply};
 use crate::wire::groups::GroupMessage;
 use alloc::format;
 use alloc::string::{String, ToString as _};
@@ -107,9 +107,9 @@ async fn make_offer(node: &impl OwnNode, failed: Option<SnapshotId>) -> Result<(
         false => Query::Snapshot,
     };
     let reply = node.ask(ClientRequest::Read(query)).await;
-    let id = if let Reply::Snapshot { id } = reply {
+    let id = if let Reply::Read(_, QueryResult::Snapshot(id)) = reply {
         id
-    } else if let Reply::Extract(extract) = reply {
+    } else if let Reply::Read(_, QueryResult::Extract(extract)) = reply {
         let id = SnapshotId {
             slot: extract.slot,
             hash: hash_chunks(extract.chunks.iter().map(|it| &**it)),

@@ -5,7 +5,7 @@ use super::{GroupError, OwnNode};
 use crate::base::ids::ChangeId;
 use crate::config::{Change, ConfigAt, GroupChange, SharedConfig};
 use crate::node::input::{Admin, ClientRequest, Query};
-use crate::node::output::Reply;
+use crate::node::output::{ConfigView, LogPoint, QueryResult, Reply, ServerList};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::protocol::command::Configure;
 use alloc::string::ToString as _;
@@ -26,7 +26,8 @@ pub(super) fn busy() -> GroupError {
 /// The current configuration, which needs a majority.
 pub(super) async fn read_config(node: &impl OwnNode) -> Result<ConfigAt, GroupError> {
     let reply = node.ask(ClientRequest::Read(Query::Config)).await;
-    let Reply::Config { shared, stamp, .. } = reply else {
+    let Reply::Read(LogPoint { stamp, .. }, QueryResult::Config(ConfigView { shared, .. })) = reply
+    else {
         return Err(unexpected(&reply));
     };
     Ok((*shared, stamp))
@@ -62,7 +63,7 @@ pub async fn try_change(
 
 pub(super) async fn is_leader(node: &impl OwnNode) -> bool {
     let reply = node.ask(ClientRequest::Servers).await;
-    matches!(reply, Reply::Servers { leader, .. } if leader == Some(node.config().me()))
+    matches!(reply, Reply::Read(_, QueryResult::Servers(ServerList { leader, .. })) if leader == Some(node.config().me()))
 }
 
 /// Waits for a change after `seen`, but not longer than `longest`, if that is given.

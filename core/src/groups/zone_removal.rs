@@ -12,7 +12,7 @@ use crate::base::feature_level::Level;
 use crate::base::ids::{ChangeId, Fence, ZoneId};
 use crate::config::{Change, SharedConfig};
 use crate::node::input::{ClientRequest, Query};
-use crate::node::output::Reply;
+use crate::node::output::{ConfigView, QueryResult, Reply};
 use crate::wire::groups::{GroupMessage, GroupReply};
 use alloc::format;
 
@@ -61,7 +61,7 @@ pub(super) async fn fence_if_empty(
         return Err(GroupError::Refused(reason.into()));
     }
     let reply = node.ask(ClientRequest::Read(Query::Config)).await;
-    let Reply::Config { shared, used, .. } = reply else {
+    let Reply::Read(_, QueryResult::Config(ConfigView { shared, used, .. })) = reply else {
         return Err(unexpected(&reply));
     };
     if shared.last_change_of_home() < change {

@@ -15,6 +15,7 @@ use crate::base::limits::REQUEST_TIMEOUT;
 use crate::base::time::{ClusterTime, HostTime};
 use crate::base::token::SignedAction;
 use crate::config::{Identity, Principal};
+use crate::node::output::{QueryResult, ServerList};
 use crate::protocol::command::{self, Command, Operation, RetryIdentity, Validity};
 use crate::protocol::log_codec;
 use crate::protocol::schema::schema;
@@ -345,12 +346,11 @@ impl Node {
 
     fn server_list_reply(&self) -> Reply {
         let members = self.config.members().iter().filter(|it| it.is_in());
-        Reply::Servers {
+        self.read_reply(QueryResult::Servers(ServerList {
             nodes: members.map(|member| member.node).collect(),
             leader: self.replica.leader(),
-            applied: self.machine.applied(),
             digest: self.machine.digest(),
-        }
+        }))
     }
 
     fn propose_request(

@@ -7,31 +7,27 @@ use crate::base::ids::{
     Ballot, ChangeId, Epoch, Fence, NodeId, RecordNo, Seed, SessionId, Slot, SnapshotId, Tag,
     TraceId,
 };
-use crate::base::time::ClusterTime;
-use crate::config::{Config, ConfigVersion, Membership, Right, SharedConfig};
+use crate::config::{Config, ConfigVersion, Membership};
 use crate::machine::snapshot::SnapshotRestorer;
-use crate::machine::snapshot::ZoneExtract;
-use crate::machine::{self, EndedGrant, Machine, StateScope, ZoneUsage};
-use crate::node::input::Proof;
-use crate::protocol::answer::{Answer, Refusal};
+use crate::machine::{self, EndedGrant, Machine, StateScope};
+use crate::protocol::answer::Answer;
 use crate::protocol::command::{Cause, UndeliveredGrant};
 use crate::protocol::history_record::HistoryBatch;
 use crate::protocol::key::Key;
-use crate::query::{
-    DetailedEventPage, DryRun, HistoryAccess, ItemView, LimitView, LockView, Page, PositionView,
-    QueueView, RequestState, RowPage, SessionContents, SessionPage, TicketPage, Verdict,
-    WaiterNames,
-};
+use crate::query::ItemView;
 use crate::replica::durable_state::Record;
 pub use crate::replica::leader::transfer::TransferReason;
 use crate::replica::message::Message;
 use alloc::boxed::Box;
-use alloc::string::String;
 use alloc::vec::Vec;
 use bytes::Bytes;
 use core::time::Duration;
+pub use query_result::{
+    ConfigView, CurrentUser, LogPoint, QueryResult, ServerList, SessionHoldings, Verification,
+};
 pub use request_failure::Failure;
 
+mod query_result;
 mod request_failure;
 
 /// Something that the host does for the node. Outputs to one destination (a peer, a connection, the
@@ -397,170 +393,8 @@ pub enum Reply {
     },
     /// The session's secret is correct.
     Resumed,
-    /// The configuration that all servers share.
-    Config {
-        /// The configuration. Without the box it would be the largest part of every reply.
-        shared: Box<SharedConfig>,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-        /// How much of its quota each zone uses, ordered by the zones' IDs.
-        used: Vec<ZoneUsage>,
-        /// For [`SharedConfig::allows_tunnel`].
-        was_founded_with_tunnel: bool,
-    },
-    /// A durable snapshot for a backup.
-    Snapshot {
-        /// The snapshot.
-        id: SnapshotId,
-    },
-    /// The zones that are paused for a move.
-    Extract(Box<ZoneExtract>),
-    /// A list of sessions.
-    Sessions {
-        /// One page of the list.
-        page: SessionPage,
-        /// The slot at which this is true.
-        slot: Slot,
-    },
-    /// The grant of an owner.
-    OwnedGrant {
-        /// Its proof. `None` if the owner does not hold the lock.
-        proof: Option<Proof>,
-        /// The slot at which this is true.
-        slot: Slot,
-    },
-    /// The grants and claims of one session.
-    SessionContents {
-        /// The grants and claims, or the refusal if there is no such session.
-        contents: Result<SessionContents, Refusal>,
-        /// The tokens of the grants, in the same order.
-        tokens: Vec<Token>,
-        /// The slot at which this is true.
-        slot: Slot,
-    },
-    /// A list of waiting claims.
-    Waiting {
-        /// One page of the list.
-        page: TicketPage,
-        /// The slot at which this is true.
-        slot: Slot,
-    },
-    /// A list of limits and overrides.
-    Limits {
-        /// One page of the list, or the refusal if the named limit does not exist or too many apply.
-        page: Result<RowPage<LimitView>, Refusal>,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// A list of the items of a work queue.
-    Items {
-        /// One page of the list.
-        page: RowPage<ItemView>,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// A list of work queues.
-    Queues {
-        /// One page of the list.
-        page: RowPage<QueueView>,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// The state of one lock.
-    Lock {
-        /// The lock.
-        view: LockView,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// Whether a grant holds.
-    Verdict {
-        /// The result of the check.
-        verdict: Verdict,
-        /// The lock delay of the grant, if it holds.
-        lock_delay_ms: u64,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// A list of locks.
-    Locks {
-        /// One page of the list.
-        page: Page,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// The position of a waiting claim.
-    Position {
-        /// The position. None if the claim no longer waits.
-        place: Option<PositionView>,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// The users and owners of a lock's waiters.
-    WaiterNames(Vec<WaiterNames>),
-    /// What has become of a request.
-    RequestState {
-        /// The state.
-        state: RequestState,
-        /// The slot at which this is true.
-        slot: Slot,
-    },
-    /// The dry run of a claim.
-    DryRun {
-        /// What would happen to it.
-        outcome: DryRun,
-        /// The slot at which this is true.
-        slot: Slot,
-        /// The leader's agreed time when it was asked.
-        stamp: ClusterTime,
-    },
-    /// Past events of some locks.
-    Events {
-        /// The events.
-        page: DetailedEventPage,
-        /// The last slot that the server has applied.
-        slot: Slot,
-        /// The agreed time at that slot, to compute how long ago an event was.
-        stamp: ClusterTime,
-    },
-    /// What a search of the history on disk needs.
-    History(Box<HistoryAccess>),
-    /// The servers of the cluster, with the leader that this server knows.
-    Servers {
-        /// All servers, ordered by number.
-        nodes: Vec<NodeId>,
-        /// The leader.
-        leader: Option<NodeId>,
-        /// The last slot that the answering server has applied.
-        applied: Slot,
-        /// The rolling digest of its state at that slot. Zero if the server keeps no locks.
-        digest: u64,
-    },
-    /// The user that the client is.
-    Me {
-        /// The user's name. Empty for a client that need not authenticate.
-        user: String,
-        /// The rights that rules give this user.
-        rights: Vec<Right>,
-        /// The slot at which this is true.
-        slot: Slot,
-    },
+    /// The result of a query.
+    Read(LogPoint, QueryResult),
     /// The log gave no answer.
     Failed(Failure),
 }

@@ -13,6 +13,7 @@ use crate::base::ids::{Tag, TicketId, ZoneId};
 use crate::base::limits::{DISMISSALS_MAX, WATCH_MS_MAX, WATCH_PAUSE};
 use crate::base::time::HostTime;
 use crate::config::{Identity, Verb};
+use crate::node::output::QueryResult;
 use crate::protocol::lock_event::EventId;
 use crate::query::{DetailedEventPage, EventPage};
 use alloc::vec::Vec;
@@ -131,7 +132,7 @@ impl Node {
 
     /// Takes the result of the search for a watcher's events.
     pub(super) fn on_events_searched(&mut self, tag: Tag, reply: Reply) {
-        if let Reply::Events { page, .. } = &reply
+        if let Reply::Read(_, QueryResult::Events(page)) = &reply
             && page.transitions.is_empty()
             && !page.is_cut
         {
@@ -234,11 +235,7 @@ impl Node {
         let position = self.machine.position_view_without_eta(zone, ticket, stamp);
         let position = position.filter(|_| !self.is_ticket_hidden(identity, zone, ticket));
         match self.machine.is_ticket_id_applied(ticket) {
-            true => Reply::Position {
-                place: position,
-                slot: self.machine.applied(),
-                stamp,
-            },
+            true => self.read_reply(QueryResult::Position(position)),
             // The ticket comes from another server, which is ahead.
             false => Reply::Failed(Failure::NoQuorum),
         }
@@ -319,15 +316,14 @@ impl Node {
                 return self.queue_position_reply(watcher, *ticket);
             }
         };
-        let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
         let page = EventPage {
             upto: match watchers.is_up_to_date(tag) {
-                true => after.max(EventId::end_of(slot)),
+                true => after.max(EventId::end_of(self.machine.applied())),
                 false => after,
             },
             ..EventPage::default()
         };
         let page = DetailedEventPage::new(page, Vec::new());
-        Reply::Events { page, slot, stamp }
+        self.read_reply(QueryResult::Events(page))
     }
 }

@@ -1,12 +1,11 @@
 //! Lists sessions.
 
 use super::row_source::{PageRequest, RowSource, SortKey};
-use super::{QueryProgress, QueryReader, Selector, SessionView};
+use super::{QueryProgress, QueryReader, RowPage, Selector, SessionView};
 use crate::base::ids::{Fence, SessionId};
 use crate::base::limits::PAGE_MAX;
 use crate::machine::ReadBudget;
 use crate::protocol::session_name;
-use alloc::vec::Vec;
 use bytes::Bytes;
 use core::task::{Poll, ready};
 
@@ -35,15 +34,6 @@ impl SessionQuery {
     }
 }
 
-/// A page of sessions, in the order of their numbers.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct SessionPage {
-    /// The sessions on the page.
-    pub sessions: Vec<SessionView>,
-    /// Whether more sessions follow.
-    pub more: bool,
-}
-
 impl QueryReader<'_> {
     /// Continues to list the sessions that `query` selects, at most its limit and `PAGE_MAX`. A
     /// reader with limited sight only gets sessions with a lock that it may see, and only those locks.
@@ -52,7 +42,7 @@ impl QueryReader<'_> {
         query: &SessionQuery,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
-    ) -> Poll<SessionPage> {
+    ) -> Poll<RowPage<SessionView>> {
         let mut list = SessionRows {
             reader: self,
             query,
@@ -60,10 +50,7 @@ impl QueryReader<'_> {
         };
         let page = progress.by_session.resume(&mut list, budget);
         progress.grant = list.grant;
-        page.map(|page| SessionPage {
-            sessions: page.rows,
-            more: page.more,
-        })
+        page
     }
 }
 

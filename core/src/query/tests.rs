@@ -23,7 +23,7 @@ fn sessions(
     query: &SessionQuery,
     sight: &PermittedLocks<'_>,
     now: ClusterTime,
-) -> SessionPage {
+) -> RowPage<SessionView> {
     let reader = QueryReader::new(machine, zone, sight, now);
     QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_session_list(query, progress, budget)
@@ -36,7 +36,7 @@ fn waiting(
     query: &TicketQuery,
     sight: &PermittedLocks<'_>,
     now: ClusterTime,
-) -> TicketPage {
+) -> RowPage<BlockedView> {
     let reader = QueryReader::new(machine, zone, sight, now);
     QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_waiting_claims(query, progress, budget)
@@ -361,12 +361,12 @@ fn a_roster_is_in_order_and_pages_follow_each_other() {
             &PermittedLocks::ALL,
             ClusterTime::ZERO,
         );
-        let names = page.sessions.iter().map(|view| view.identifier.clone());
+        let names = page.rows.iter().map(|view| view.identifier.clone());
         pages.push(names.collect::<Vec<_>>());
         if !page.more {
             break;
         }
-        query.after = page.sessions.last().unwrap().session;
+        query.after = page.rows.last().unwrap().session;
     }
     assert_eq!(pages, [&["host-1", "host-2"][..], &["host-3"]]);
 }
@@ -407,7 +407,7 @@ fn waiters_are_listed_oldest_first() {
             &PermittedLocks::ALL,
             ClusterTime::ZERO,
         );
-        let rows = page.claims.iter().map(|claim| {
+        let rows = page.rows.iter().map(|claim| {
             let holder = String::from_utf8_lossy(&claim.claim.waiter.holder).into_owned();
             (
                 holder,
@@ -419,8 +419,8 @@ fn waiters_are_listed_oldest_first() {
         if !page.more {
             break;
         }
-        assert_eq!(page.claims.len(), 2);
-        query.after = page.claims.last().unwrap().claim.waiter.ticket;
+        assert_eq!(page.rows.len(), 2);
+        query.after = page.rows.last().unwrap().claim.waiter.ticket;
     }
     let expected = [("5", "a/2", 1), ("6", "a/1", 1), ("7", "a/2", 2)];
     assert_eq!(
@@ -440,7 +440,7 @@ fn waiters_are_listed_oldest_first() {
         &PermittedLocks::ALL,
         ClusterTime::ZERO,
     );
-    assert_eq!((page.claims.len(), page.more), (2, false));
+    assert_eq!((page.rows.len(), page.more), (2, false));
 }
 
 #[test]
@@ -474,7 +474,7 @@ fn a_waiter_is_listed_with_its_blockers() {
         &PermittedLocks::ALL,
         ClusterTime::ZERO,
     );
-    let rows = page.claims.iter().map(|view| {
+    let rows = page.rows.iter().map(|view| {
         let by = view.by.iter().map(|by| {
             let holder = String::from_utf8_lossy(&by.holder).into_owned();
             (
@@ -528,7 +528,7 @@ fn a_session_hears_of_all_that_it_waits_with() {
         &PermittedLocks::ALL,
         ClusterTime::ZERO,
     )
-    .sessions[0]
+    .rows[0]
         .session;
     let claims = (1..=40).map(|seq| {
         let claim = Command {

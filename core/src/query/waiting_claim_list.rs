@@ -2,15 +2,14 @@
 
 use super::row_source::{PageRequest, RowSource, SortKey};
 use super::{
-    BlockedView, QueryProgress, QueryReader, Selector, WaitingView, matches_prefix_and_selector,
-    selector_term_count,
+    BlockedView, QueryProgress, QueryReader, RowPage, Selector, WaitingView,
+    matches_prefix_and_selector, selector_term_count,
 };
 use crate::base::ids::TicketId;
 use crate::base::limits::PAGE_MAX;
 use crate::machine::ReadBudget;
 use crate::protocol::lock_set::LockSet;
 use alloc::string::String;
-use alloc::vec::Vec;
 use bytes::Bytes;
 use core::task::Poll;
 
@@ -32,15 +31,6 @@ pub struct TicketQuery {
     pub limit: usize,
 }
 
-/// A page of waiting claims, the oldest first.
-#[derive(Clone, Debug, Eq, PartialEq)]
-pub struct TicketPage {
-    /// The claims, with the holders that they wait for.
-    pub claims: Vec<BlockedView>,
-    /// Whether more claims follow.
-    pub more: bool,
-}
-
 impl QueryReader<'_> {
     /// Continues to list the waiting claims that `query` selects, at most its limit and `PAGE_MAX`. A
     /// claim is left out if the reader may not see all of its locks. A booking is listed without the hidden
@@ -50,16 +40,12 @@ impl QueryReader<'_> {
         query: &TicketQuery,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
-    ) -> Poll<TicketPage> {
+    ) -> Poll<RowPage<BlockedView>> {
         let mut list = TicketRows {
             reader: self,
             query,
         };
-        let page = progress.by_number.resume(&mut list, budget);
-        page.map(|page| TicketPage {
-            claims: page.rows,
-            more: page.more,
-        })
+        progress.by_number.resume(&mut list, budget)
     }
 }
 

@@ -24,7 +24,7 @@ use crate::scenario::{MS, SECOND};
 use bytes::Bytes;
 use tenure_core::base::ids::{Fence, RequestId, RequestSeq, SessionId, ZoneId};
 use tenure_core::node::input::{ClientRequest, Proof, Query};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{QueryResult, Reply};
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::Key;
@@ -351,7 +351,7 @@ impl Client {
         let replied = self
             .send(RetryIdentity::None, ClientRequest::Read(query))
             .await?;
-        if let Reply::Lock { view, .. } = &replied.reply {
+        if let Reply::Read(_, QueryResult::Lock(view)) = &replied.reply {
             self.sim.world().check_read(lock, view, replied.sent);
         }
         None

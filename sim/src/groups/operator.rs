@@ -13,7 +13,7 @@ use tenure_core::config::{
 };
 use tenure_core::groups::{self, CopyAudience, ServerPort};
 use tenure_core::node::input::{Admin, ClientRequest, Query};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{ConfigView, LogPoint, QueryResult, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Configure, RetryIdentity};
 
@@ -30,7 +30,7 @@ impl Simulation {
     pub(super) async fn make_snapshot(&self, server: usize) -> Option<SnapshotId> {
         let reply = self.ask_server(server, ClientRequest::Read(Query::Snapshot));
         match reply.await? {
-            Reply::Snapshot { id } => Some(id),
+            Reply::Read(_, QueryResult::Snapshot(id)) => Some(id),
             _ => None,
         }
     }
@@ -111,7 +111,9 @@ impl Simulation {
 
 fn config_in(reply: Reply) -> Option<ConfigAt> {
     match reply {
-        Reply::Config { shared, stamp, .. } => Some((*shared, stamp)),
+        Reply::Read(LogPoint { stamp, .. }, QueryResult::Config(ConfigView { shared, .. })) => {
+            Some((*shared, stamp))
+        }
         _ => None,
     }
 }

@@ -5,7 +5,7 @@ use crate::Nanos;
 use crate::server::Server;
 use tenure_core::base::ids::Slot;
 use tenure_core::entry::{Entry, EntryKind};
-use tenure_core::node::output::{OperatorEvent, Output, Reply};
+use tenure_core::node::output::{LogPoint, OperatorEvent, Output, QueryResult, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::log_codec;
 use tenure_core::replica::message::AcceptedReport;
@@ -271,7 +271,7 @@ fn describe_reply(reply: &Reply) -> String {
         }
         return format!("{} (slot {slot})", variant_name(answer).to_lowercase());
     }
-    if let Reply::Lock { view, slot, .. } = reply {
+    if let Reply::Read(LogPoint { slot, .. }, QueryResult::Lock(view)) = reply {
         let holder = view.holders.first().map(|holder| &holder.holder);
         let holder = holder.map_or("no client".into(), |name| String::from_utf8_lossy(name));
         return format!("held by {holder} (slot {slot})");
@@ -280,6 +280,9 @@ fn describe_reply(reply: &Reply) -> String {
         let reason = failure.to_string();
         let end = reason.find(';').unwrap_or(reason.len());
         return format!("not: {}", &reason[..end]);
+    }
+    if let Reply::Read(_, result) = reply {
+        return variant_name(result).to_lowercase();
     }
     variant_name(reply).to_lowercase()
 }

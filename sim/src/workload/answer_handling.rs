@@ -11,7 +11,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, Slot, Tag, TicketId};
 use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Token};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, LogPoint, QueryResult, Reply, Verification};
 use tenure_core::protocol::answer::{Answer, Refusal, TakenGrant};
 use tenure_core::protocol::command::{Lifetime, RetryIdentity};
 use tenure_core::protocol::key::Key;
@@ -59,44 +59,49 @@ impl Client {
                 scene.marks.hit(Mark::SessionResumed);
                 self.finish_operation(attempt.op, scene);
             }
-            Reply::Lock { view, slot, .. } => {
+            Reply::Read(LogPoint { slot, .. }, QueryResult::Lock(view)) => {
                 self.on_lock_read(view, (attempt.min_slot, *slot), scene);
                 let fences = view.holders.iter().map(|holder| holder.fence).collect();
                 if let Some(op) = self.finish_operation(attempt.op, scene) {
                     self.record_call(&view.key, &op, CallOutcome::Read { fences }, scene);
                 }
             }
-            Reply::Verdict { verdict, slot, .. } => {
+            Reply::Read(
+                LogPoint { slot, .. },
+                QueryResult::Verdict(Verification { verdict, .. }),
+            ) => {
                 self.on_verified(attempt.op, verdict, (attempt.min_slot, *slot), scene);
                 self.finish_operation(attempt.op, scene);
             }
-            Reply::Events { page, .. } => self.on_lock_event_page(attempt.op, page, scene),
-            Reply::Position {
-                place: position, ..
-            } => self.on_queue_position(attempt.op, position.as_ref(), scene),
-            Reply::DryRun { outcome, slot, .. } => {
+            Reply::Read(_, QueryResult::Events(page)) => {
+                self.on_lock_event_page(attempt.op, page, scene)
+            }
+            Reply::Read(_, QueryResult::Position(position)) => {
+                self.on_queue_position(attempt.op, position.as_ref(), scene)
+            }
+            Reply::Read(LogPoint { slot, .. }, QueryResult::DryRun(outcome)) => {
                 self.on_dry_run_answered(attempt.op, outcome, (attempt.min_slot, *slot), scene);
             }
-            Reply::Locks { page, slot, .. } => {
+            Reply::Read(LogPoint { slot, .. }, QueryResult::Locks(page)) => {
                 self.on_list_page(attempt.op, page, (attempt.min_slot, *slot), scene);
             }
-            Reply::OwnedGrant { proof, slot } => {
+            Reply::Read(LogPoint { slot, .. }, QueryResult::OwnedGrant(proof)) => {
                 self.on_owned_grant_found(attempt.op, proof.as_ref(), *slot, scene);
             }
-            Reply::Config { .. }
-            | Reply::History(_)
-            | Reply::Sessions { .. }
-            | Reply::SessionContents { .. }
-            | Reply::Waiting { .. }
-            | Reply::Limits { .. }
-            | Reply::Items { .. }
-            | Reply::Queues { .. }
-            | Reply::Servers { .. }
-            | Reply::Snapshot { .. }
-            | Reply::Extract(_)
-            | Reply::WaiterNames(_)
-            | Reply::RequestState { .. }
-            | Reply::Me { .. } => {
+            Reply::Read(_, QueryResult::Config(_))
+            | Reply::Read(_, QueryResult::History(_))
+            | Reply::Read(_, QueryResult::Sessions(_))
+            | Reply::Read(_, QueryResult::SessionContents(_))
+            | Reply::Read(_, QueryResult::Waiting(_))
+            | Reply::Read(_, QueryResult::Limits(_))
+            | Reply::Read(_, QueryResult::Items(_))
+            | Reply::Read(_, QueryResult::Queues(_))
+            | Reply::Read(_, QueryResult::Servers(_))
+            | Reply::Read(_, QueryResult::Snapshot(_))
+            | Reply::Read(_, QueryResult::Extract(_))
+            | Reply::Read(_, QueryResult::WaiterNames(_))
+            | Reply::Read(_, QueryResult::RequestState(_))
+            | Reply::Read(_, QueryResult::Me(_)) => {
                 self.finish_operation(attempt.op, scene);
             }
             Reply::Failed(failure) => self.on_request_failed(attempt.op, failure, scene),

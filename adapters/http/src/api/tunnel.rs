@@ -12,7 +12,7 @@ use std::sync::Arc;
 use tenure_core::base::ids::Slot;
 use tenure_core::groups::OwnNode as _;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{QueryResult, Reply};
 use tenure_core::wire::codes;
 use tenure_rt::net::Stream;
 use tenure_rt::net::tunnel::{NO_UPGRADE, TUNNEL_OFF};
@@ -48,11 +48,10 @@ pub(crate) async fn answer_upgrade(state: &AppState, parts: Parts) -> HandlerRes
     let known = &state.was_founded_with_tunnel;
     if known.get().is_none() {
         match state.ask(ClientRequest::Stale(Query::Config)).await {
-            Reply::Config { slot, .. } if slot == Slot::default() => return Err(not_ready()),
-            Reply::Config {
-                was_founded_with_tunnel,
-                ..
-            } => known.get_or_init(|| was_founded_with_tunnel),
+            Reply::Read(point, _) if point.slot == Slot::default() => return Err(not_ready()),
+            Reply::Read(_, QueryResult::Config(config)) => {
+                known.get_or_init(|| config.was_founded_with_tunnel)
+            }
             reply => return Err(reply_to_problem(reply)),
         };
     }

@@ -1,14 +1,14 @@
 //! How a retry is recognized: by the number of the request in its session, or by its
 //! `Idempotency-Key`.
 
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::request::head::single_header;
 use crate::response::problem::{Problem, reject_field_if};
 use sha2::{Digest, Sha256};
 use tenure_core::base::ids::{RequestId, RequestSeq, Slot};
 use tenure_core::base::token::SessionText;
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::query::RequestState;
 
@@ -42,13 +42,9 @@ impl Context {
         if client == RetryIdentity::None {
             return Ok((RequestState::Unknown, Slot::default()));
         }
-        match self
-            .query_node(Query::RequestState(client).into_request(is_stale))
-            .await?
-        {
-            Reply::RequestState { state, slot } => Ok((state, slot)),
-            reply => Err(reply_to_problem(reply)),
-        }
+        let request = Query::RequestState(client).into_request(is_stale);
+        let seen = read!(self, request, RequestState)?;
+        Ok((seen.value, seen.slot))
     }
 
     /// The key of the request, if it has one.

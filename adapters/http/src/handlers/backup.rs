@@ -1,7 +1,8 @@
 //! A backup of the cluster's state.
 
 use crate::client::BINARY;
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::response::json_document::{documents, json_ok_without_slot, response_with_content_type};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::transport::body::{Body, Response};
@@ -16,8 +17,8 @@ use std::task::{self, Poll};
 use std::time::Duration;
 use tenure_core::base::ids::SnapshotId;
 use tenure_core::config::{Right, Verb};
-use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::input::Query;
+use tenure_core::node::output::Failure;
 use tenure_core::wal::backup_header::{BackupHeader, TokenKeyFingerprint};
 use tenure_rt::clock::{self, millis};
 
@@ -53,9 +54,9 @@ pub(crate) async fn download_backup(context: Context, _: Box<()>) -> HandlerResu
 
 /// Refuses a client that may not save backups.
 async fn require_backup_right(context: &Context) -> Result<(), Problem> {
-    let me = context.query_node(ClientRequest::Me).await?;
+    let me = read!(context, ClientRequest::Me, Me)?.value;
     let may_save = |right: &Right| right.verb.implies(Verb::Backup);
-    if matches!(me, Reply::Me { rights, .. } if rights.iter().any(may_save)) {
+    if me.rights.iter().any(may_save) {
         return Ok(());
     }
     // The client may still be allowed: this server's list can be outdated, or rights are not enforced.
@@ -64,11 +65,7 @@ async fn require_backup_right(context: &Context) -> Result<(), Problem> {
 }
 
 async fn request_snapshot(context: &Context) -> Result<SnapshotId, Problem> {
-    let request = ClientRequest::Read(Query::Snapshot);
-    match context.query_node(request).await? {
-        Reply::Snapshot { id } => Ok(id),
-        reply => Err(reply_to_problem(reply)),
-    }
+    Ok(read!(context, ClientRequest::Read(Query::Snapshot), Snapshot)?.value)
 }
 
 /// A backup of the snapshot `id`, which has all that was answered until `taken`.

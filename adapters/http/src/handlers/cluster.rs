@@ -9,7 +9,7 @@ use std::borrow::Cow;
 use tenure_core::base::ids::NodeId;
 use tenure_core::config::{Config, Member, Role};
 use tenure_core::node::input::{Admin, ClientRequest};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{QueryResult, Reply, ServerList};
 
 requests! {
     TransferLeader { leader }
@@ -44,12 +44,14 @@ documents! {
 
 /// The node's reply about the servers, as a document.
 pub(crate) fn servers_response(config: &Config, reply: Reply) -> HandlerResult {
-    let Reply::Servers {
-        nodes,
-        leader,
-        applied,
-        digest,
-    } = reply
+    let Reply::Read(
+        point,
+        QueryResult::Servers(ServerList {
+            nodes,
+            leader,
+            digest,
+        }),
+    ) = reply
     else {
         return Err(reply_to_problem(reply));
     };
@@ -60,11 +62,11 @@ pub(crate) fn servers_response(config: &Config, reply: Reply) -> HandlerResult {
         cluster: config.cluster().to_string(),
         server: config.me().get(),
         leader: leader.map(|leader| leader.get()),
-        applied: applied.get(),
+        applied: point.slot.get(),
         digest: config.takes_clients().then(|| format!("{digest:016x}")),
         servers: servers.collect(),
     };
-    Ok(json_ok_at_slot(applied, &body))
+    Ok(json_ok_at_slot(point.slot, &body))
 }
 
 pub(crate) async fn show(context: Context, _: Box<()>) -> HandlerResult {

@@ -1,7 +1,8 @@
 //! Requests about the shared configuration: read it, read its history, and change it.
 
+use crate::context::Context;
 use crate::context::field_warnings::add_warnings;
-use crate::context::{Context, reply_to_problem};
+use crate::context::query_results::read;
 use crate::handlers::config::change::{
     format_config_hash, reject_other_fields, response_with_version_etag,
 };
@@ -23,7 +24,6 @@ use tenure_core::config::{
     Policy, Quota, Retention, Role, SharedConfig, SignOut, TrustRule, Zone,
 };
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
 use tenure_core::query::ZoneUsage;
 use tenure_rt::clock::millis;
 
@@ -438,22 +438,12 @@ async fn show_part(
     respond: impl FnOnce(ConfigBody<'_>, Slot) -> HandlerResult,
 ) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
-    let request = Query::Config.into_request(is_stale);
-    match context.query_node(request).await? {
-        Reply::Config {
-            shared,
-            slot,
-            used,
-            stamp,
-            was_founded_with_tunnel,
-        } => {
-            let has_tunnel = shared.allows_tunnel(was_founded_with_tunnel);
-            let response = respond(ConfigBody::of(&shared, &used, stamp, has_tunnel), slot)?;
-            let tagged = with_etag(response, shared.version().change.get());
-            Ok(add_header_if_stale(tagged, is_stale))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, Query::Config.into_request(is_stale), Config)?;
+    let shared = &seen.value.shared;
+    let has_tunnel = shared.allows_tunnel(seen.value.was_founded_with_tunnel);
+    let body = ConfigBody::of(shared, &seen.value.used, seen.stamp, has_tunnel);
+    let tagged = with_etag(respond(body, seen.slot)?, shared.version().change.get());
+    Ok(add_header_if_stale(tagged, is_stale))
 }
 
 pub(crate) async fn show_members(context: Context, fields: Box<Inspect>) -> HandlerResult {

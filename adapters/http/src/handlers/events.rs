@@ -1,11 +1,11 @@
 //! Past and future events of locks.
 
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::request::params::{Events, apply_reserved_filter};
 use crate::response::json_document::{
-    ModeBody, add_header_if_stale, documents, fence_if_granted, json_ok_at_slot, ticket_if_waiting,
-    utf8_lossy,
+    ModeBody, documents, fence_if_granted, ticket_if_waiting, utf8_lossy,
 };
 use crate::response::memory_limit::memory_full_error;
 use crate::response::problem::{HandlerResult, Problem};
@@ -14,7 +14,6 @@ use std::borrow::Cow;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::key::{Key, encode_path_prefix};
 use tenure_core::query::{Claimant, DetailedEventPage, EventQuery, LockEvent, Scope, Selector};
 use tenure_rt::clock::millis;
@@ -78,15 +77,8 @@ pub(super) async fn list_page(context: Context, fields: Box<Events>) -> HandlerR
             wait_ms,
         }),
     };
-    // Only this server answers a request that waits.
-    let is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
-    match context.query_node(request).await? {
-        Reply::Events { page, slot, stamp } => Ok(add_header_if_stale(
-            json_ok_at_slot(slot, &EventsBody::of(&page, stamp)),
-            is_stale,
-        )),
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, request, Events)?;
+    Ok(seen.respond(&EventsBody::of(&seen.value, seen.stamp)))
 }
 
 /// The locks whose events are wanted.

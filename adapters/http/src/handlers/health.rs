@@ -9,7 +9,7 @@ use crate::transport::body::Response;
 use std::time::Duration;
 use tenure_core::base::ids::Slot;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, QueryResult, Reply};
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
@@ -84,7 +84,7 @@ async fn probe_linearizable_read(context: &Context) -> Result<Slot, Problem> {
         ClientRequest::Read(Query::Config)
     };
     match context.query_node(request).await? {
-        Reply::Config { slot, .. } | Reply::Lock { slot, .. } => Ok(slot),
+        Reply::Read(point, QueryResult::Config(_) | QueryResult::Lock(_)) => Ok(point.slot),
         reply => Err(reply_to_problem(reply)),
     }
 }

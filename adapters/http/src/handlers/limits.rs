@@ -1,5 +1,6 @@
 //! Limits and their overrides: set, show, list and remove them, and explain a claim for them.
 
+use crate::context::query_results::read;
 use crate::context::{Context, answer_to_problem, reply_to_problem, respond};
 use crate::request::field_reader::RawField;
 use crate::request::params::{
@@ -15,7 +16,7 @@ use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use http::StatusCode;
 use tenure_core::base::ids::Slot;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, LogPoint, QueryResult, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Acquire, RetryIdentity};
 use tenure_core::protocol::key::{Key, LIMIT_NAME, Value, check_limit_or_queue_name};
@@ -237,24 +238,17 @@ pub(crate) async fn explain_claim(
         .query_node_as(client, ClientRequest::Acquire(acquire))
         .await?
     {
-        Reply::DryRun { outcome, slot, .. } => (outcome, slot),
+        Reply::Read(LogPoint { slot, .. }, QueryResult::DryRun(outcome)) => (outcome, slot),
         reply => return Err(reply_to_problem(reply)),
     };
     let query = LimitQuery {
         pairs: Some(pairs),
         ..LimitQuery::default()
     };
-    match context
-        .query_node(Query::Limits(query).into_request(false))
-        .await?
-    {
-        // If too many limits apply, the dry run says so.
-        Reply::Limits { page, .. } => {
-            let limits = page.map(|page| page.rows).unwrap_or_default();
-            Ok(dry_run_response(result, &limits, slot))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let page = read!(context, ClientRequest::Read(Query::Limits(query)), Limits)?.value;
+    // If too many limits apply, the dry run says so.
+    let limits = page.map(|page| page.rows).unwrap_or_default();
+    Ok(dry_run_response(result, &limits, slot))
 }
 
 /// The warning for a claim to whose pairs no limit applies. This server answers alone, so the claim
@@ -306,16 +300,11 @@ pub(super) async fn query_limits(
     query: LimitQuery,
     is_stale: bool,
 ) -> Result<(RowPage<LimitView>, Slot), Problem> {
-    match context
-        .query_node(Query::Limits(query).into_request(is_stale))
-        .await?
-    {
-        Reply::Limits { page, slot, .. } => Ok((
-            page.map_err(|refusal| Problem::from_refusal(refusal, None, slot))?,
-            slot,
-        )),
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, Query::Limits(query).into_request(is_stale), Limits)?;
+    let page = seen
+        .value
+        .map_err(|refusal| Problem::from_refusal(refusal, None, seen.slot))?;
+    Ok((page, seen.slot))
 }
 
 /// The name of the limit in the address, or of the override as `LIMIT/OVERRIDE`.

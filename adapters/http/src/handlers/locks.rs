@@ -1,7 +1,8 @@
 //! Locks: take, release, show and list them. Each other operation on a lock has a
 //! submodule.
 
-use crate::context::{Context, reply_to_problem, respond};
+use crate::context::query_results::read;
+use crate::context::{Context, respond};
 use crate::handlers::acquire::connection_lock::Heartbeat;
 use crate::handlers::acquire::holder_details::{
     describe_holders, find_waiter_names, min_hold_warning,
@@ -14,7 +15,7 @@ use crate::request::cursor::{LockCursor, PAGE_DEFAULT};
 use crate::request::params::{
     ClaimParams, Inspect, SingleLockClaim, TtlParam, apply_reserved_filter, requests,
 };
-use crate::response::json_document::{add_header_if_stale, json_ok_at_slot};
+use crate::response::json_document::add_header_if_stale;
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::state::open_waits::ClaimContent;
 use bytes::Bytes;
@@ -22,7 +23,6 @@ use owner::OwnedGrant;
 use std::ops::ControlFlow;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{PREFIX_NAME, encode_path_prefix};
@@ -200,17 +200,10 @@ pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) ->
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
     let key = context.lock_key();
-    match context
-        .query_node(Query::Inspect { key }.into_request(is_stale))
-        .await?
-    {
-        Reply::Lock { view, slot, .. } => {
-            let names = Box::pin(find_waiter_names(&context, &view)).await;
-            let response = lock_bodies::lock_state_response(&view, &names, slot);
-            Ok(add_header_if_stale(response, is_stale))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, Query::Inspect { key }.into_request(is_stale), Lock)?;
+    let names = Box::pin(find_waiter_names(&context, &seen.value)).await;
+    let response = lock_bodies::lock_state_response(&seen.value, &names, seen.slot);
+    Ok(add_header_if_stale(response, is_stale))
 }
 
 /// What the keys of all listed locks begin with.
@@ -256,13 +249,8 @@ pub(crate) async fn list(context: Context, mut fields: Box<LocksParams>) -> Hand
         )),
         None => Query::list_held_by(listing, held_by),
     };
-    match context.query_node(query.into_request(is_stale)).await? {
-        Reply::Locks { page, slot, .. } => {
-            let body = LocksBody::of(&page, &order, cursors);
-            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, query.into_request(is_stale), Locks)?;
+    Ok(seen.respond(&LocksBody::of(&seen.value, &order, cursors)))
 }
 
 #[cfg(test)]

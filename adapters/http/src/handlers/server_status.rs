@@ -16,7 +16,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{NodeId, TraceId};
 use tenure_core::config::{Config, Member, Role, SharedConfig};
 use tenure_core::node::input::ClientRequest;
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, QueryResult, Reply, ServerList};
 use tenure_rt::clock::{self, millis};
 use tenure_rt::net::Dialer;
 use tenure_rt::spawn;
@@ -238,7 +238,7 @@ async fn local_status(context: &Context) -> StatusBody {
     let (state, config) = (context.state(), context.config());
     let leader = match clock::timeout(TIMEOUT / 2, context.query_node(ClientRequest::Servers)).await
     {
-        Some(Ok(Reply::Servers { leader, .. })) => leader,
+        Some(Ok(Reply::Read(_, QueryResult::Servers(ServerList { leader, .. })))) => leader,
         _ => None,
     };
     let refuses = match leader {

@@ -7,17 +7,14 @@
 //! session's claims cannot name a `public_key`: any client with the secret of the session could
 //! read the token.
 
-use crate::context::{
-    Context, answer_to_problem, next_answer_with_secret, reply_to_problem, respond,
-};
+use crate::context::query_results::read;
+use crate::context::{Context, answer_to_problem, next_answer_with_secret, respond};
 use crate::handlers::acquire::wait::chosen_lock_url;
 use crate::handlers::lock_bodies::GrantBody;
 use crate::handlers::tickets::WaitingBody;
 use crate::request::cursor::{CursorCodec, PAGE_DEFAULT};
 use crate::request::params::{TtlParam, requests};
-use crate::response::json_document::{
-    add_header_if_stale, documents, json_ok_at_slot, to_strings, utf8_lossy,
-};
+use crate::response::json_document::{documents, json_ok_at_slot, to_strings, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -25,11 +22,10 @@ use tenure_core::base::ids::{Fence, SessionId};
 use tenure_core::base::limits::{TTL_MS_DEFAULT, TTL_MS_MAX};
 use tenure_core::base::token::{SessionText, Token, TokenText};
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Grant, TakenGrant};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::session_name::{canonicalize, parse_identifier_pairs};
-use tenure_core::query::{SessionContents, SessionPage, SessionQuery, SessionView};
+use tenure_core::query::{RowPage, SessionContents, SessionQuery, SessionView};
 
 requests! {
     OpenSession { ttl, identifier, threads }
@@ -110,10 +106,10 @@ documents! {
     }
 
     /// A page of sessions.
-    struct SessionsBody<'a> of(page: &'a SessionPage, cursors: &CursorCodec) {
-        sessions: Vec<SessionBody<'a>> = page.sessions.iter().map(SessionBody::of).collect(),
+    struct SessionsBody<'a> of(page: &'a RowPage<SessionView>, cursors: &CursorCodec) {
+        sessions: Vec<SessionBody<'a>> = page.rows.iter().map(SessionBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.encode_next_cursor(&page.sessions, page.more, |it| it.session.to_hex()),
+        cursor?: Option<String> = cursors.encode_next_cursor(&page.rows, page.more, |it| it.session.to_hex()),
     }
 }
 
@@ -141,13 +137,8 @@ pub(crate) async fn list(context: Context, fields: Box<ListSessions>) -> Handler
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.query_node(query.into_request(is_stale)).await? {
-        Reply::Sessions { page, slot } => {
-            let body = SessionsBody::of(&page, cursors);
-            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, query.into_request(is_stale), Sessions)?;
+    Ok(seen.respond(&SessionsBody::of(&seen.value, cursors)))
 }
 
 pub(crate) async fn open(context: Context, fields: Box<OpenSession>) -> HandlerResult {
@@ -198,20 +189,12 @@ pub(crate) async fn show(context: Context, fields: Box<ShowSession>) -> HandlerR
         session,
         after: after.unwrap_or_default(),
     };
-    match context.query_node(query.into_request(false)).await? {
-        Reply::SessionContents {
-            contents,
-            tokens,
-            slot,
-        } => {
-            let contents =
-                contents.map_err(|refusal| Problem::from_refusal(refusal, None, slot))?;
-            Ok(json_ok_at_slot(
-                slot,
-                &BelongingsBody::of(&contents, &tokens, &context),
-            ))
+    let seen = read!(context, ClientRequest::Read(query), SessionContents)?;
+    match &seen.value.contents {
+        Ok(contents) => {
+            Ok(seen.respond(&BelongingsBody::of(contents, &seen.value.tokens, &context)))
         }
-        reply => Err(reply_to_problem(reply)),
+        Err(refusal) => Err(Problem::from_refusal(refusal.clone(), None, seen.slot)),
     }
 }
 

@@ -1,14 +1,12 @@
 //! Waiting claims: list them, show their positions, and cancel or withdraw them.
 
+use crate::context::query_results::read;
 use crate::context::retry_identity::require_sequence_number;
-use crate::context::{Context, reply_to_problem, respond};
+use crate::context::{Context, respond};
 use crate::handlers::lock_bodies::WaiterBody;
 use crate::request::cursor::{CursorCodec, PAGE_DEFAULT};
 use crate::request::params::requests;
-use crate::response::json_document::{
-    add_header_if_stale, documents, fence_if_granted, json_ok_at_slot, ticket_if_waiting,
-    utf8_lossy,
-};
+use crate::response::json_document::{documents, fence_if_granted, ticket_if_waiting, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem};
 use bytes::Bytes;
 use std::borrow::Cow;
@@ -16,12 +14,11 @@ use tenure_core::base::ids::{SessionId, TicketId};
 use tenure_core::base::limits::SESSION_SHOWN_MAX;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query, Watch, WatchTarget};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, LimitFull, Refusal};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::encode_path_prefix;
 use tenure_core::query::{
-    BlockedView, BlockerView, PositionView, SetAsideReason, TicketPage, TicketQuery, WaitingView,
+    BlockedView, BlockerView, PositionView, RowPage, SetAsideReason, TicketQuery, WaitingView,
     selector_including_reserved,
 };
 use tenure_core::wire::codes;
@@ -131,11 +128,11 @@ documents! {
     }
 
     /// A page of waiting claims.
-    struct TicketsBody<'a> of(page: &'a TicketPage, cursors: &CursorCodec) {
-        tickets: Vec<BlockedBody<'a>> = page.claims.iter().map(BlockedBody::of).collect(),
+    struct TicketsBody<'a> of(page: &'a RowPage<BlockedView>, cursors: &CursorCodec) {
+        tickets: Vec<BlockedBody<'a>> = page.rows.iter().map(BlockedBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> =
-            cursors.encode_next_cursor(&page.claims, page.more, |it| it.claim.waiter.ticket),
+            cursors.encode_next_cursor(&page.rows, page.more, |it| it.claim.waiter.ticket),
     }
 }
 
@@ -153,13 +150,8 @@ pub(crate) async fn list(context: Context, fields: Box<Tickets>) -> HandlerResul
         after: after.unwrap_or_default(),
         limit: fields.limit.unwrap_or(PAGE_DEFAULT),
     });
-    match context.query_node(query.into_request(is_stale)).await? {
-        Reply::Waiting { page, slot } => {
-            let body = TicketsBody::of(&page, cursors);
-            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, query.into_request(is_stale), Waiting)?;
+    Ok(seen.respond(&TicketsBody::of(&seen.value, cursors)))
 }
 
 /// Shows the position of a claim, or waits until it changes.
@@ -181,33 +173,28 @@ pub(crate) async fn show_position(context: Context, fields: Box<PositionParams>)
             })
         }
     };
-    // Only this server answers a request that waits.
-    let mut is_stale = matches!(request, ClientRequest::Stale(_) | ClientRequest::Watch(_));
     let waits = matches!(request, ClientRequest::Watch(_));
-    let mut result = context.query_node(request).await;
+    let mut result = read!(context, request, Position);
     if waits
         && result
             .as_ref()
-            .is_err_and(|it| it.has_code(codes::NO_QUORUM))
+            .is_err_and(|problem| problem.has_code(codes::NO_QUORUM))
     {
         // This server may only not know the ticket yet. Then the log does.
-        is_stale = false;
-        result = context
-            .query_node(Query::Position { ticket }.into_request(false))
-            .await;
+        result = read!(
+            context,
+            ClientRequest::Read(Query::Position { ticket }),
+            Position
+        );
     }
-    match result? {
-        Reply::Position {
-            place: view, slot, ..
-        } => {
-            let view =
-                view.ok_or_else(|| Problem::from_refusal(Refusal::NoSuchTicket, None, slot))?;
-            Ok(add_header_if_stale(
-                json_ok_at_slot(slot, &PlaceBody::of(&view)),
-                is_stale,
-            ))
-        }
-        reply => Err(reply_to_problem(reply)),
+    let seen = result?;
+    match &seen.value {
+        Some(view) => Ok(seen.respond(&PlaceBody::of(view))),
+        None => Err(Problem::from_refusal(
+            Refusal::NoSuchTicket,
+            None,
+            seen.slot,
+        )),
     }
 }
 

@@ -1,12 +1,13 @@
 //! Users, their API keys and their rights.
 
+use crate::context::Context;
 use crate::context::field_warnings::add_warnings_to_success;
-use crate::context::{Context, reply_to_problem};
+use crate::context::query_results::read;
 use crate::handlers::config::api_keys::{KEY_MS, generate_api_key, require_level};
 use crate::handlers::config::change::{format_config_hash, response_with_version_etag};
 use crate::handlers::config::trust_rules::TrustRuleBody;
 use crate::request::params::{ChangeParams, requests};
-use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot};
+use crate::response::json_document::{add_header_if_stale, documents};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::state::token_derived_keys::Keyring;
 use std::borrow::Cow;
@@ -24,8 +25,7 @@ use tenure_core::config::{
     User, UserQuota, Verb,
 };
 use tenure_core::groups::collect_key_usage;
-use tenure_core::node::input::ClientRequest;
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::Failure;
 use tenure_core::protocol::key::{format_pattern, parse_pattern};
 use tenure_rt::clock::{millis, time_of_day};
 use tenure_rt::tls::PinnedCertificate;
@@ -238,16 +238,13 @@ pub(crate) async fn list(context: Context, fields: Box<UsersParams>) -> HandlerR
 }
 
 pub(crate) async fn show_current_user(context: Context, _: Box<()>) -> HandlerResult {
-    match context.query_node(ClientRequest::Me).await? {
-        Reply::Me { user, rights, slot } => {
-            let config = context.config();
-            Ok(json_ok_at_slot(
-                slot,
-                &MeBody::of(config.shared(), &user, &rights),
-            ))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, ClientRequest::Me, Me)?;
+    let config = context.config();
+    Ok(seen.respond(&MeBody::of(
+        config.shared(),
+        &seen.value.user,
+        &seen.value.rights,
+    )))
 }
 
 /// Adds a user with an API key, and optionally a right.

@@ -1,9 +1,8 @@
 //! Work queues: push and take items, end attempts, and list, retry and drop items.
 
 use crate::context::item_list_key::ItemListKey;
-use crate::context::{
-    Context, answer_to_problem, next_answer_with_token, reply_to_problem, respond,
-};
+use crate::context::query_results::{Seen, read};
+use crate::context::{Context, answer_to_problem, next_answer_with_token, respond};
 use crate::handlers::lock_bodies::ItemBody;
 use crate::handlers::locks;
 use crate::request::cursor::CursorCodec;
@@ -17,7 +16,6 @@ use tenure_core::base::ids::{ItemId, Slot};
 use tenure_core::base::limits::ATTEMPTS_DEFAULT;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{Key, QUEUE_NAME};
@@ -215,11 +213,12 @@ async fn query_queues(
     paging: Paging,
     is_stale: bool,
 ) -> Result<(RowPage<QueueView>, Slot), Problem> {
-    let request = Query::Queues(paging).into_request(is_stale);
-    match context.query_node(request).await? {
-        Reply::Queues { page, slot, .. } => Ok((page, slot)),
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(
+        context,
+        Query::Queues(paging).into_request(is_stale),
+        Queues
+    )?;
+    Ok((seen.value, seen.slot))
 }
 
 pub(crate) async fn list_items(context: Context, fields: Box<ItemsParams>) -> HandlerResult {
@@ -230,16 +229,8 @@ pub(crate) async fn list_items(context: Context, fields: Box<ItemsParams>) -> Ha
         state: fields.item_state,
         paging: cursors.parse_paging(fields.row_selector, fields.row_sort, cursor, fields.limit)?,
     };
-    match context
-        .query_node(Query::Items(query).into_request(is_stale))
-        .await?
-    {
-        Reply::Items { page, slot, .. } => {
-            let body = ItemsBody::of(&page, cursors);
-            Ok(add_header_if_stale(json_ok_at_slot(slot, &body), is_stale))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, Query::Items(query).into_request(is_stale), Items)?;
+    Ok(seen.respond(&ItemsBody::of(&seen.value, cursors)))
 }
 
 /// Lets an item wait for a worker at once, with all of its attempts.
@@ -324,13 +315,11 @@ async fn change_matching_items(
     if let Some(key) = &key {
         key.bind(&query).await?;
     }
-    let (page, mut slot) = match context
-        .query_node(Query::Items(query).into_request(false))
-        .await?
-    {
-        Reply::Items { page, slot, .. } => (page, slot),
-        reply => return Err(reply_to_problem(reply)),
-    };
+    let Seen {
+        value: page,
+        mut slot,
+        ..
+    } = read!(context, ClientRequest::Read(Query::Items(query)), Items)?;
     let listed: Vec<ItemId> = page.rows.iter().map(|item| item.id).collect();
     let cursor = context
         .cursors()

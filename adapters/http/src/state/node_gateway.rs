@@ -17,7 +17,7 @@ use tenure_core::base::time::HostTime;
 use tenure_core::base::token::PublicKey;
 use tenure_core::config::Principal;
 use tenure_core::node::input::{Admin, ClientRequest, Proof, Query, Request, RequestTiming};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, QueryResult, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_host::{ArrivalClock, Conn, NodeSender, QueueFull, Replies, Stopped};
@@ -348,15 +348,18 @@ const fn is_final_reply(reply: &Reply) -> bool {
 const fn is_list_reply(reply: &Reply) -> bool {
     matches!(
         reply,
-        Reply::Locks { .. }
-            | Reply::Events { .. }
-            | Reply::History(_)
-            | Reply::Sessions { .. }
-            | Reply::SessionContents { .. }
-            | Reply::Waiting { .. }
-            | Reply::Limits { .. }
-            | Reply::Items { .. }
-            | Reply::Queues { .. }
+        Reply::Read(
+            _,
+            QueryResult::Locks(_)
+                | QueryResult::Events(_)
+                | QueryResult::History(_)
+                | QueryResult::Sessions(_)
+                | QueryResult::SessionContents(_)
+                | QueryResult::Waiting(_)
+                | QueryResult::Limits(_)
+                | QueryResult::Items(_)
+                | QueryResult::Queues(_)
+        )
     )
 }
 

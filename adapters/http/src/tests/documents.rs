@@ -14,7 +14,7 @@ use tenure_core::base::ids::{
 };
 use tenure_core::base::token::TokenText;
 use tenure_core::config::{Config, Role};
-use tenure_core::node::output::{Failure, NotReady, Reply};
+use tenure_core::node::output::{Failure, LogPoint, NotReady, QueryResult, Reply, ServerList};
 use tenure_core::protocol::answer::{Blocker, Grant, Refusal, Table};
 use tenure_core::protocol::command::{Lifetime, Mode};
 use tenure_core::protocol::key::{Key, Value};
@@ -177,12 +177,17 @@ fn granted() -> Vec<(&'static str, Response)> {
 #[expect(clippy::too_many_lines, reason = "one row for each answer")]
 fn successes() -> Vec<(&'static str, Response)> {
     let (key, fence) = (grant().key().clone(), Fence::new(17));
-    let servers = Reply::Servers {
-        nodes: vec![NodeId::new(1), NodeId::new(2)],
-        leader: Some(NodeId::new(2)),
-        applied: SLOT,
-        digest: 0xab,
-    };
+    let servers = Reply::Read(
+        LogPoint {
+            slot: SLOT,
+            ..LogPoint::default()
+        },
+        QueryResult::Servers(ServerList {
+            nodes: vec![NodeId::new(1), NodeId::new(2)],
+            leader: Some(NodeId::new(2)),
+            digest: 0xab,
+        }),
+    );
     let page = |more| Page {
         locks: vec![view()],
         more,
@@ -307,12 +312,17 @@ fn the_cluster_tells_which_server_takes_no_clients() {
     members[2].role = Role::QuorumOnly;
     let nodes = members.iter().map(|member| member.node).collect();
     let config = Config::new(ClusterId([7; 16]), NodeId::new(1), members);
-    let reply = Reply::Servers {
-        nodes,
-        leader: None,
-        applied: Slot::new(1),
-        digest: 0,
-    };
+    let reply = Reply::Read(
+        LogPoint {
+            slot: Slot::new(1),
+            ..LogPoint::default()
+        },
+        QueryResult::Servers(ServerList {
+            nodes,
+            leader: None,
+            digest: 0,
+        }),
+    );
     let response = cluster::servers_response(&config.expect("it is a cluster"), reply);
     let body = response.expect("they are servers").into_body();
     let bytes = block_on(bytes_of(body)).expect("the runtime starts");

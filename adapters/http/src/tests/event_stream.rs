@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::collections::VecDeque;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::{Failure, LogPoint, QueryResult, Reply};
 use tenure_core::query::{DetailedEventPage, EventId, EventPage};
 
 const ACCEPT: &str = "Accept: text/event-stream";
@@ -149,7 +149,10 @@ fn empty_page(upto: u64, is_cut: bool) -> Vec<Reply> {
     };
     let stamp = ClusterTime::ZERO;
     let page = DetailedEventPage::new(page, Vec::new());
-    vec![Reply::Events { page, slot, stamp }]
+    vec![Reply::Read(
+        LogPoint { slot, stamp },
+        QueryResult::Events(page),
+    )]
 }
 
 #[test]

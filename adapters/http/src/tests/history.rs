@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::PermittedLocks;
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{LogPoint, QueryResult, Reply};
 use tenure_core::query::{HistoryAccess, LiveClaims};
 
 mod closures;
@@ -354,14 +354,17 @@ fn a_claim_that_has_waited_since_before_the_period_counts() {
 fn holders_around_a_step_back_of_the_clock_are_not_called_complete() {
     test(async {
         let [from, to] = [1_700_000_000_000, 1_700_000_600_000].map(TimeOfDay::from_millis);
-        let access = Reply::History(Box::new(HistoryAccess {
-            slot: Slot::default(),
-            time: Some(to),
-            unreliable: vec![from..=to],
-            visible: (&PermittedLocks::ALL).into(),
-            may_read_config: true,
-            live: LiveClaims::default(),
-        }));
+        let access = Reply::Read(
+            LogPoint::default(),
+            QueryResult::History(Box::new(HistoryAccess {
+                slot: Slot::default(),
+                time: Some(to),
+                unreliable: vec![from..=to],
+                visible: (&PermittedLocks::ALL).into(),
+                may_read_config: true,
+                live: LiveClaims::default(),
+            })),
+        );
         let period = json!({"from": "2023-11-14T22:13:20.000Z", "to": "2023-11-14T22:23:20.000Z"});
         for (question, is_complete) in [
             ("/grants?at=2023-11-14T22:13:20Z", false),

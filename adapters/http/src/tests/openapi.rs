@@ -18,7 +18,7 @@ use tenure_core::base::ids::SnapshotId;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::config::{Change, GroupChange};
 use tenure_core::node::input::{Admin, ClientRequest};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{LogPoint, QueryResult, Reply};
 use tenure_core::protocol::command::Configure;
 
 pub(super) static DOCUMENT: LazyLock<Value> = LazyLock::new(document);
@@ -240,7 +240,11 @@ async fn world_for_example(operation: &ApiOperation) -> (World, BTreeMap<&'stati
         // The server of the examples has no disk.
         "saveSnapshot" => {
             let id = SnapshotId::default();
-            world = World::scripted(vec![vec![Reply::Snapshot { id }]]).await;
+            world = World::scripted(vec![vec![Reply::Read(
+                LogPoint::default(),
+                QueryResult::Snapshot(id),
+            )]])
+            .await;
         }
         "acquireLock" => drop(values.insert("lock", "deploy/eu".to_owned())),
         "removeZone" | "showZone" => {

@@ -4,7 +4,7 @@ use super::test_server::{World, test};
 use http::Method;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::node::output::{Failure, NotReady, Reply};
+use tenure_core::node::output::{Failure, LogPoint, NotReady, QueryResult, Reply};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::LockView;
 
@@ -40,11 +40,13 @@ fn a_server_is_ready_while_it_serves_the_holders_of_locks() {
             wanted: 3,
         };
         for failure in [Failure::NotReady(alone), Failure::DiskFull] {
-            let lock = Reply::Lock {
-                view: free(),
-                slot: Slot::new(7),
-                stamp: ClusterTime::ZERO,
-            };
+            let lock = Reply::Read(
+                LogPoint {
+                    slot: Slot::new(7),
+                    stamp: ClusterTime::ZERO,
+                },
+                QueryResult::Lock(free()),
+            );
             // It would refuse a new lock.
             let replies = vec![vec![lock], vec![Reply::Failed(failure)]];
             let got = World::scripted(replies).await.get("/readyz").await;

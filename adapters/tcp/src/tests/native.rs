@@ -11,7 +11,9 @@ use tenure_core::base::time::HostTime;
 use tenure_core::config::{Config, KeyHash, Member, Principal, Unauthenticated};
 use tenure_core::node::Secrets;
 use tenure_core::node::input::{ClientRequest, Input, Query};
-use tenure_core::node::output::{Failure, Output, Reply};
+use tenure_core::node::output::{
+    CurrentUser, Failure, LogPoint, Output, QueryResult, Reply, ServerList,
+};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::Key;
 use tenure_core::replica::message::Message;
@@ -42,12 +44,17 @@ impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Request { tag, request } if request.ask == ClientRequest::Servers => {
-                let reply = Reply::Servers {
-                    nodes: vec![NodeId::new(1)],
-                    leader: Some(NodeId::new(1)),
-                    applied: Slot::new(7),
-                    digest: 8,
-                };
+                let reply = Reply::Read(
+                    LogPoint {
+                        slot: Slot::new(7),
+                        ..LogPoint::default()
+                    },
+                    QueryResult::Servers(ServerList {
+                        nodes: vec![NodeId::new(1)],
+                        leader: Some(NodeId::new(1)),
+                        digest: 8,
+                    }),
+                );
                 out.push(Output::Reply { tag, reply });
             }
             Input::Request { tag, request } if request.ask == ClientRequest::Me => {
@@ -55,11 +62,16 @@ impl NodeInterface for Script {
                     Principal::Key(hash) if hash != KeyHash::of(API_KEY) => {
                         Reply::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey))
                     }
-                    _ => Reply::Me {
-                        user: "ci".into(),
-                        rights: Vec::new(),
-                        slot: Slot::new(7),
-                    },
+                    _ => Reply::Read(
+                        LogPoint {
+                            slot: Slot::new(7),
+                            ..LogPoint::default()
+                        },
+                        QueryResult::Me(CurrentUser {
+                            user: "ci".into(),
+                            rights: Vec::new(),
+                        }),
+                    ),
                 };
                 out.push(Output::Reply { tag, reply });
             }

@@ -1,6 +1,7 @@
 //! When a client moves to a nearer server, and when it stays.
 
 use super::*;
+use crate::node::output::{LogPoint, QueryResult};
 use core::ops::ControlFlow;
 
 const EVERY: Duration = Duration::from_secs(300);
@@ -179,11 +180,13 @@ fn probe_latency(config: &Config, reply: &Reply, takes_ms: [u64; 5]) -> Option<D
 
 #[test]
 fn a_probe_gives_the_fastest_ping_of_a_server_that_serves_this_cluster() {
-    let served = Reply::Position {
-        place: None,
-        slot: Slot::new(9),
-        stamp: ClusterTime::ZERO,
-    };
+    let served = Reply::Read(
+        LogPoint {
+            slot: Slot::new(9),
+            stamp: ClusterTime::ZERO,
+        },
+        QueryResult::Position(None),
+    );
     let takes_ms = [1, 1, 9, 4, 7];
     let fastest = Some(Duration::from_millis(4));
     assert_eq!(probe_latency(&config(), &served, takes_ms), fastest);

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::node::input::{Query, Watch, WatchTarget};
+use crate::node::output::{LogPoint, QueryResult};
 use crate::query::{
     Claim, Claimant, DetailedEventPage, EventId, EventPage, EventQuery, HolderView, LockEvent,
     LockEventKind, LockView, Scope,
@@ -70,7 +71,12 @@ fn an_event_of_a_new_kind_is_stepped_over() {
         owner: "qa".into(),
     };
     let page = DetailedEventPage::new(page, vec![of_user("ann"), of_user("bob")]);
-    world.answer_with(&Reply::Events { page, slot, stamp }, opcodes::EVENT, 12, 13);
+    world.answer_with(
+        &Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(page)),
+        opcodes::EVENT,
+        12,
+        13,
+    );
     let outputs = world.take_outputs();
     let [
         Output::Answer {
@@ -117,7 +123,7 @@ fn a_query_whose_answer_is_not_understood_fails_alone() {
     };
     let (slot, stamp) = (Slot::new(9), ClusterTime::ZERO);
     world.answer_with(
-        &Reply::Lock { view, slot, stamp },
+        &Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(view)),
         opcodes::LOCK_MODE,
         1,
         99,

@@ -3,6 +3,7 @@
 
 use super::*;
 use crate::node::input::Query;
+use crate::node::output::{LogPoint, QueryResult, Verification};
 use crate::query::{HolderView, Verdict};
 
 fn holder_of(life: Lifetime, renew: bool) -> World {
@@ -39,17 +40,21 @@ fn held_for(remaining_ms: Option<u64>) -> Reply {
 }
 
 fn verdict(held: Option<HolderView>) -> Reply {
-    Reply::Verdict {
-        lock_delay_ms: 0,
-        verdict: Verdict {
-            key: path(),
-            fence: FENCE,
-            highest: held.as_ref().map(|held| held.fence),
-            held,
+    Reply::Read(
+        LogPoint {
+            slot: Slot::new(9),
+            stamp: ClusterTime::ZERO,
         },
-        slot: Slot::new(9),
-        stamp: ClusterTime::ZERO,
-    }
+        QueryResult::Verdict(Verification {
+            lock_delay_ms: 0,
+            verdict: Verdict {
+                key: path(),
+                fence: FENCE,
+                highest: held.as_ref().map(|held| held.fence),
+                held,
+            },
+        }),
+    )
 }
 
 #[test]

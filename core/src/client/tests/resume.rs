@@ -3,6 +3,7 @@
 use super::*;
 use crate::base::token::SessionText;
 use crate::node::input::Query;
+use crate::node::output::{LogPoint, QueryResult, SessionHoldings};
 use crate::query::SessionContents;
 
 fn query() -> ClientCall {
@@ -18,22 +19,27 @@ fn session_contents(grace_ms: Option<u32>) -> Reply {
         session: Some(SESSION),
         ..grant(Lifetime::Session)
     };
-    Reply::SessionContents {
-        contents: Ok(SessionContents {
-            session: SESSION,
-            identifier: Bytes::new(),
-            ttl_ms: 10_000,
-            remaining_ms: 8_000,
-            grace_ms,
-            next: RequestSeq::new(8),
-            grants: vec![grant],
-            items: vec![],
-            more: false,
-            waiting: vec![],
+    Reply::Read(
+        LogPoint {
+            slot: Slot::new(9),
+            ..LogPoint::default()
+        },
+        QueryResult::SessionContents(SessionHoldings {
+            contents: Ok(SessionContents {
+                session: SESSION,
+                identifier: Bytes::new(),
+                ttl_ms: 10_000,
+                remaining_ms: 8_000,
+                grace_ms,
+                next: RequestSeq::new(8),
+                grants: vec![grant],
+                items: vec![],
+                more: false,
+                waiting: vec![],
+            }),
+            tokens: vec![TOKEN],
         }),
-        tokens: vec![TOKEN],
-        slot: Slot::new(9),
-    }
+    )
 }
 
 /// The client has sent the session's secret. Its question about the session's content and a
@@ -77,9 +83,12 @@ fn it_has_what_the_session_has_and_keeps_that() {
 fn what_ends_before_the_session_is_not_believed_in_for_longer() {
     let (mut world, _) = resuming_client();
     let mut had = session_contents(None);
-    if let Reply::SessionContents {
-        contents: Ok(of), ..
-    } = &mut had
+    if let Reply::Read(
+        _,
+        QueryResult::SessionContents(SessionHoldings {
+            contents: Ok(of), ..
+        }),
+    ) = &mut had
     {
         of.grants[0].remaining_ms = Some(3_000);
     }
@@ -112,11 +121,16 @@ fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
 #[test]
 fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
     let (mut world, call) = resuming_client();
-    world.answer(&Reply::SessionContents {
-        contents: Err(Refusal::SessionGone),
-        tokens: vec![],
-        slot: Slot::new(9),
-    });
+    world.answer(&Reply::Read(
+        LogPoint {
+            slot: Slot::new(9),
+            ..LogPoint::default()
+        },
+        QueryResult::SessionContents(SessionHoldings {
+            contents: Err(Refusal::SessionGone),
+            tokens: vec![],
+        }),
+    ));
     let result = Err(Failed::SessionLost);
     assert!(
         world

@@ -6,7 +6,7 @@ use crate::base::time::{ClusterTime, HostTime};
 use crate::config::{Change, Config, GroupChange, Member, Refused, SharedConfig};
 use crate::groups::{self, GroupError, GroupState, Network, OwnNode, ServerPort, Superseded};
 use crate::node::input::{Admin, ClientRequest, Query};
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{ConfigView, Failure, LogPoint, QueryResult, Reply, ServerList};
 use crate::protocol::answer::Answer;
 use crate::wire::groups::{GroupMessage, GroupReply, GroupRequest};
 use alloc::boxed::Box;
@@ -244,19 +244,28 @@ impl OwnNode for Server {
     async fn ask(&self, request: ClientRequest) -> Reply {
         let slot = Slot::default();
         match request {
-            ClientRequest::Servers => Reply::Servers {
-                nodes: Vec::new(),
-                leader: Some(NodeId::new(1)),
-                applied: slot,
-                digest: 0,
-            },
-            ClientRequest::Read(Query::Config) => Reply::Config {
-                shared: Box::new(self.shared()),
-                slot,
-                stamp: ClusterTime::ZERO,
-                used: Vec::new(),
-                was_founded_with_tunnel: true,
-            },
+            ClientRequest::Servers => Reply::Read(
+                LogPoint {
+                    slot,
+                    ..LogPoint::default()
+                },
+                QueryResult::Servers(ServerList {
+                    nodes: Vec::new(),
+                    leader: Some(NodeId::new(1)),
+                    digest: 0,
+                }),
+            ),
+            ClientRequest::Read(Query::Config) => Reply::Read(
+                LogPoint {
+                    slot,
+                    stamp: ClusterTime::ZERO,
+                },
+                QueryResult::Config(ConfigView {
+                    shared: Box::new(self.shared()),
+                    used: Vec::new(),
+                    was_founded_with_tunnel: true,
+                }),
+            ),
             ClientRequest::Admin(Admin::Configure(configure)) => {
                 self.sleep(COMMIT_TIME).await;
                 // The procedures treat a change that has lost a race like one that was made.

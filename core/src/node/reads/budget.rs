@@ -13,7 +13,7 @@ use crate::config::Identity;
 use crate::machine::ReadBudget;
 use crate::node::Node;
 use crate::node::input::Query;
-use crate::node::output::{BadProofTarget, Failure, Reply};
+use crate::node::output::{BadProofTarget, Failure, QueryResult, Reply};
 use core::task::Poll;
 
 impl Node {
@@ -113,7 +113,7 @@ impl Node {
             let (key, fence) = (verify.key, verify.fence);
             self.report_bad_proof(ready.requester.1, BadProofTarget::Grant { key, fence });
         }
-        if matches!(reply, Reply::History(_)) {
+        if matches!(reply, Reply::Read(_, QueryResult::History(_))) {
             self.emit_history();
         }
         self.reply(tag, reply);

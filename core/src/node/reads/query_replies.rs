@@ -3,13 +3,14 @@
 use super::backlog::ReadyQuery;
 use crate::base::ids::ZoneId;
 use crate::base::limits::PACE_EVENTS_MAX;
-use crate::base::time::ClusterTime;
-use crate::config::{Identity, PermittedLocks, Verb};
+use crate::config::{Identity, Verb};
 use crate::machine::ReadBudget;
 use crate::node::Node;
 use crate::node::admission::user_scoped_client;
 use crate::node::input::{Proof, Query, Verify};
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{
+    ConfigView, Failure, LogPoint, QueryResult, Reply, SessionHoldings, Verification,
+};
 use crate::node::rights::redact_lock_view;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Command, Operation, RetryIdentity};
@@ -40,8 +41,8 @@ impl Node {
         {
             return Poll::Ready(Reply::Failed(failure));
         }
-        let sight = match self.visible_locks_for_query(identity, zone, &ready.query) {
-            Ok(sight) => sight,
+        let visible = match self.visible_locks_for_query(identity, zone, &ready.query) {
+            Ok(visible) => visible,
             Err(failure) => return Poll::Ready(Reply::Failed(failure)),
         };
         // The reader may have lost the right to see what the search has found.
@@ -53,178 +54,169 @@ impl Node {
         let reader = QueryReader {
             machine: &self.machine,
             zone,
-            visible: &sight,
+            visible: &visible,
             now: ready.stamp.max(self.machine.stamp()),
         };
-        self.answer_query(identity, reader, &ready.query, progress, budget)
+        let point = LogPoint {
+            slot: self.machine.applied(),
+            stamp: reader.now,
+        };
+        let result = ready!(self.poll_query(identity, reader, &ready.query, progress, budget));
+        Poll::Ready(result.map_or_else(Reply::Failed, |result| Reply::Read(point, result)))
     }
 
     #[expect(clippy::too_many_lines, reason = "one arm for each query")]
-    fn answer_query(
+    fn poll_query(
         &self,
         identity: &Identity,
         reader: QueryReader<'_>,
         query: &Query,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
-    ) -> Poll<Reply> {
+    ) -> Poll<Result<QueryResult, Failure>> {
         let zone = reader.zone;
-        let sight = reader.visible;
-        let slot = self.machine.applied();
-        let stamp = reader.now;
-        Poll::Ready(match query {
-            Query::Config => self.config_reply(stamp, budget),
-            Query::Snapshot => self.backup_reply(),
-            Query::PausedZones => Reply::Failed(Failure::Busy), // there are none
+        Poll::Ready(Ok(match query {
+            Query::Config => QueryResult::Config(self.view_config(budget)),
+            Query::Snapshot => {
+                QueryResult::Snapshot(self.up_to_date_snapshot().ok_or(Failure::Busy)?)
+            }
+            Query::PausedZones => return Poll::Ready(Err(Failure::Busy)), // there are none
             Query::Inspect { key } => {
                 let mut view = ready!(reader.poll_lock_view(key, progress, budget));
                 budget.charge_row(query::lock_text_bytes(&view));
-                redact_lock_view(&mut view, sight);
-                Reply::Lock { view, slot, stamp }
+                redact_lock_view(&mut view, reader.visible);
+                QueryResult::Lock(view)
             }
             Query::Verify(verify) => {
                 budget.charge_row(verify.key.as_bytes().len());
-                self.grant_verification_reply((zone, sight), verify, stamp)
+                QueryResult::Verdict(self.verify_grant(reader, verify)?)
             }
             Query::OwnedGrant { key, owner } => {
-                self.owned_grant_reply(identity, zone, key, owner, budget)
+                QueryResult::OwnedGrant(self.find_owned_grant(identity, zone, key, owner, budget)?)
             }
             Query::Position { ticket } => {
                 budget.charge(PACE_EVENTS_MAX / 4);
-                let place = self.machine.position_view(zone, *ticket, stamp);
-                let place = place.filter(|_| !self.is_ticket_hidden(identity, zone, *ticket));
-                Reply::Position { place, slot, stamp }
+                let position = self.machine.position_view(zone, *ticket, reader.now);
+                QueryResult::Position(
+                    position.filter(|_| !self.is_ticket_hidden(identity, zone, *ticket)),
+                )
             }
             Query::BarePosition { ticket } => {
-                budget.charge(
-                    self.machine
-                        .lock_keys_of_ticket(zone, *ticket)
-                        .map_or(0, Iterator::count),
-                );
-                let place = self.machine.bare_position_view(zone, *ticket);
-                let place = place.filter(|_| !self.is_ticket_hidden(identity, zone, *ticket));
-                Reply::Position { place, slot, stamp }
+                let keys = self.machine.lock_keys_of_ticket(zone, *ticket);
+                budget.charge(keys.map_or(0, Iterator::count));
+                let position = self.machine.bare_position_view(zone, *ticket);
+                QueryResult::Position(
+                    position.filter(|_| !self.is_ticket_hidden(identity, zone, *ticket)),
+                )
             }
             Query::WaiterNames { key } => {
                 let names = self.machine.waiter_names(zone, key);
                 names.iter().for_each(|_| budget.charge_record());
-                Reply::WaiterNames(names)
+                QueryResult::WaiterNames(names)
             }
             Query::RequestState(client) => {
-                self.request_state_reply(identity, zone, *client, budget)
+                QueryResult::RequestState(self.find_request_state(identity, zone, *client, budget)?)
             }
             Query::Explain(command) => {
-                ready!(self.dry_run_reply(command, reader, progress, budget))
+                QueryResult::DryRun(ready!(self.poll_dry_run(command, reader, progress, budget)))
             }
             Query::Sessions(query) => {
-                let page = ready!(reader.poll_session_list(query, progress, budget));
-                Reply::Sessions { page, slot }
+                QueryResult::Sessions(ready!(reader.poll_session_list(query, progress, budget)))
             }
             Query::SessionContents { session, after } => {
                 let contents =
                     ready!(reader.poll_session_contents(*session, *after, progress, budget));
-                self.session_contents_reply(contents, budget)
+                QueryResult::SessionContents(self.add_grant_tokens(contents, budget))
             }
             Query::Waiting(query) => {
-                let page = ready!(reader.poll_waiting_claims(query, progress, budget));
-                Reply::Waiting { page, slot }
+                QueryResult::Waiting(ready!(reader.poll_waiting_claims(query, progress, budget)))
             }
             Query::Limits(query) => {
-                let page = ready!(reader.poll_limit_list(query, progress, budget));
-                Reply::Limits { page, slot, stamp }
+                QueryResult::Limits(ready!(reader.poll_limit_list(query, progress, budget)))
             }
             Query::Items(query) => {
-                let page = ready!(reader.poll_item_list(query, progress, budget));
-                Reply::Items { page, slot, stamp }
+                QueryResult::Items(ready!(reader.poll_item_list(query, progress, budget)))
             }
             Query::Queues(paging) => {
-                let page = ready!(reader.poll_queue_list(paging, progress, budget));
-                Reply::Queues { page, slot, stamp }
+                QueryResult::Queues(ready!(reader.poll_queue_list(paging, progress, budget)))
             }
             Query::Events(query) => {
-                let page = ready!(reader.poll_lock_events(query, progress, budget));
-                Reply::Events { page, slot, stamp }
+                QueryResult::Events(ready!(reader.poll_lock_events(query, progress, budget)))
             }
             Query::History(query) => {
                 let live = ready!(reader.poll_live_claims(query, progress, budget));
-                budget.charge(sight.pattern_count());
-                self.history_reply(identity, sight, live)
+                budget.charge(reader.visible.pattern_count());
+                QueryResult::History(self.history_access(identity, reader.visible, live))
             }
             Query::List(listing) => {
                 let page = ready!(reader.poll_lock_list(listing, None, progress, budget));
-                locks_reply(reader, page)
+                redacted_locks(reader, page)
             }
             Query::Search(search) => {
                 let page = reader.poll_lock_list(search.listing(), Some(search), progress, budget);
-                locks_reply(reader, ready!(page))
+                redacted_locks(reader, ready!(page))
             }
             Query::Pool(search) => {
                 let lockable = self.permitted_locks(identity, zone, Verb::Lock);
                 let page =
                     reader.poll_pool(search, &lockable.unwrap_or_default(), progress, budget);
-                locks_reply(reader, ready!(page))
+                redacted_locks(reader, ready!(page))
             }
-            Query::Holder { fence } => locks_reply(reader, reader.find_holder(*fence, budget)),
-        })
+            Query::Holder { fence } => redacted_locks(reader, reader.find_holder(*fence, budget)),
+        }))
     }
 
-    fn config_reply(&self, stamp: ClusterTime, budget: &mut ReadBudget) -> Reply {
+    fn view_config(&self, budget: &mut ReadBudget) -> ConfigView {
         budget.charge(CONFIG_WORK);
-        Reply::Config {
+        ConfigView {
             shared: Box::new(self.machine.shared_config().clone()),
-            slot: self.machine.applied(),
-            stamp,
             used: self.machine.zone_usage(),
             was_founded_with_tunnel: self.machine.was_founded_with_tunnel(),
         }
     }
 
-    fn session_contents_reply(
+    fn add_grant_tokens(
         &self,
         contents: Result<SessionContents, Refusal>,
         budget: &mut ReadBudget,
-    ) -> Reply {
-        let grants = contents.iter().flat_map(|of| &of.grants);
+    ) -> SessionHoldings {
+        let grants = contents.iter().flat_map(|contents| &contents.grants);
         let grants = grants.inspect(|_| budget.charge(TOKEN_WORK));
-        Reply::SessionContents {
+        SessionHoldings {
             tokens: grants.map(|grant| self.tokens.grant_token(grant)).collect(),
             contents,
-            slot: self.machine.applied(),
         }
     }
 
-    fn owned_grant_reply(
+    fn find_owned_grant(
         &self,
         identity: &Identity,
         zone: ZoneId,
         key: &Key,
         owner: &[u8],
         budget: &mut ReadBudget,
-    ) -> Reply {
+    ) -> Result<Option<Proof>, Failure> {
         budget.charge_row(key.as_bytes().len());
         budget.charge(TOKEN_WORK);
-        let user = match self.authenticate(identity.principal) {
-            Ok(user) => identity.effective_name(user.name()).into_owned(),
-            Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
-        };
-        let grant = self.machine.owned_grant(zone, user.as_bytes(), owner, key);
-        Reply::OwnedGrant {
-            proof: grant.map(|grant| Proof::of(&grant, self.tokens.grant_token(&grant))),
-            slot: self.machine.applied(),
-        }
+        let user = self
+            .authenticate(identity.principal)
+            .map_err(Failure::Unauthenticated)?;
+        let name = identity.effective_name(user.name());
+        let grant = self.machine.owned_grant(zone, name.as_bytes(), owner, key);
+        Ok(grant.map(|grant| Proof::of(&grant, self.tokens.grant_token(&grant))))
     }
 
-    fn request_state_reply(
+    fn find_request_state(
         &self,
         identity: &Identity,
         zone: ZoneId,
         client: RetryIdentity,
         budget: &mut ReadBudget,
-    ) -> Reply {
-        let client = match self.authenticate(identity.principal) {
-            Ok(user) => user_scoped_client(identity.effective_name(user.name()).as_bytes(), client),
-            Err(reason) => return Reply::Failed(Failure::Unauthenticated(reason)),
-        };
+    ) -> Result<RequestState, Failure> {
+        let user = self
+            .authenticate(identity.principal)
+            .map_err(Failure::Unauthenticated)?;
+        let client = user_scoped_client(identity.effective_name(user.name()).as_bytes(), client);
         let mut state = self.machine.request_state(zone, client);
         match &mut state {
             RequestState::Unknown | RequestState::Released(_) => {}
@@ -242,44 +234,40 @@ impl Node {
                 self.adapt_refusal(refusal, zone, &self.visible_locks(identity, zone));
             }
         }
-        Reply::RequestState {
-            state,
-            slot: self.machine.applied(),
-        }
+        Ok(state)
     }
 
-    fn grant_verification_reply(
+    fn verify_grant(
         &self,
-        (zone, sight): (ZoneId, &PermittedLocks<'_>),
+        reader: QueryReader<'_>,
         verify: &Verify,
-        stamp: ClusterTime,
-    ) -> Reply {
-        let (key, fence) = (&verify.key, verify.fence);
+    ) -> Result<Verification, Failure> {
+        let zone = reader.zone;
         if !self
             .tokens
             .is_presented_token_valid(&self.machine, zone, verify)
         {
-            return Reply::Failed(Failure::BadProof);
+            return Err(Failure::BadProof);
         }
-        let mut verdict = query::verify_fence(&self.machine, zone, key, fence, stamp);
+        let mut verdict =
+            query::verify_fence(&self.machine, zone, &verify.key, verify.fence, reader.now);
         if let Some(held) = &mut verdict.held {
-            held.others.retain(|key| sight.contains(key.as_bytes()));
+            held.others
+                .retain(|key| reader.visible.contains(key.as_bytes()));
         }
-        Reply::Verdict {
+        Ok(Verification {
             verdict,
-            lock_delay_ms: self.machine.lock_delay_ms(zone, fence),
-            slot: self.machine.applied(),
-            stamp,
-        }
+            lock_delay_ms: self.machine.lock_delay_ms(zone, verify.fence),
+        })
     }
 
-    fn dry_run_reply(
+    fn poll_dry_run(
         &self,
         command: &Command,
         reader: QueryReader<'_>,
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
-    ) -> Poll<Reply> {
+    ) -> Poll<DryRun> {
         if matches!(command.operation, Operation::Configure(_)) {
             budget.charge(CONFIG_WORK);
         }
@@ -287,21 +275,13 @@ impl Node {
         if let DryRun::Fail(refusal) = &mut outcome {
             self.adapt_refusal(refusal, command.zone, reader.visible);
         }
-        Poll::Ready(Reply::DryRun {
-            outcome,
-            slot: self.machine.applied(),
-            stamp: reader.now,
-        })
+        Poll::Ready(outcome)
     }
 }
 
-fn locks_reply(reader: QueryReader<'_>, mut page: Page) -> Reply {
+fn redacted_locks(reader: QueryReader<'_>, mut page: Page) -> QueryResult {
     for view in &mut page.locks {
         redact_lock_view(view, reader.visible);
     }
-    Reply::Locks {
-        page,
-        slot: reader.machine.applied(),
-        stamp: reader.now,
-    }
+    QueryResult::Locks(page)
 }

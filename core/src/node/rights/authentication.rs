@@ -2,7 +2,7 @@
 
 use crate::config::{Identity, Principal, Right, Unauthenticated, User, Verb};
 use crate::node::input::Request;
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{CurrentUser, Failure, QueryResult, Reply};
 use crate::node::{Node, Secrets, TokenAuthority};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -78,10 +78,9 @@ impl Node {
             (Principal::Root, _) | (_, User::Local | User::Itself) => all(Verb::Admin),
             (_, User::Named(_)) => rights.rights_of(&name).cloned().collect(),
         };
-        Reply::Me {
+        self.read_reply(QueryResult::Me(CurrentUser {
             user: name.into_owned(),
             rights: user_rights,
-            slot: self.machine.applied(),
-        }
+        }))
     }
 }

@@ -6,7 +6,7 @@ use crate::config::Verb;
 use crate::machine::ClaimRef;
 use crate::node::Node;
 use crate::node::input::{ClientRequest, Request};
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{Failure, QueryResult, Reply};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::query::DryRun;
 
@@ -74,12 +74,7 @@ impl Node {
             (ClaimRef::Ticket(_), request)
                 if request.is_query() && !matches!(request, ClientRequest::Explain { .. }) =>
             {
-                let (position, slot, stamp) = (None, self.machine.applied(), self.machine.stamp());
-                return Some(Reply::Position {
-                    place: position,
-                    slot,
-                    stamp,
-                });
+                return Some(self.read_reply(QueryResult::Position(None)));
             }
             (ClaimRef::Ticket(_), _) => Refusal::NoSuchTicket,
             (ClaimRef::Session(_), _) => Refusal::NoSuchSession,
@@ -89,20 +84,14 @@ impl Node {
     }
 
     fn local_refusal_reply(&self, refusal: Refusal, request: &ClientRequest) -> Reply {
-        let (slot, stamp) = (self.machine.applied(), self.machine.stamp());
         if matches!(request, ClientRequest::Explain { .. }) {
-            let outcome = DryRun::Fail(refusal);
-            return Reply::DryRun {
-                outcome,
-                slot,
-                stamp,
-            };
+            return self.read_reply(QueryResult::DryRun(DryRun::Fail(refusal)));
         }
         Reply::Decided {
             answer: Answer::Refused(refusal),
             token: None,
             item: None,
-            slot,
+            slot: self.machine.applied(),
             unheard: None,
         }
     }

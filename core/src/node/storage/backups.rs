@@ -7,7 +7,7 @@ use crate::base::ids::{Slot, SnapshotId, Tag};
 use crate::base::limits::BACKUPS_MAX;
 use crate::machine::StateScope;
 use crate::node::Node;
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{Failure, QueryResult};
 use alloc::vec::Vec;
 
 /// The requests that wait for a snapshot, each with the slot that the snapshot must reach.
@@ -39,14 +39,8 @@ impl Node {
         waits
     }
 
-    /// The answer to a request that does not wait.
-    pub(in crate::node) fn backup_reply(&self) -> Reply {
-        let current = self.up_to_date_snapshot();
-        current.map_or(Reply::Failed(Failure::Busy), |id| Reply::Snapshot { id })
-    }
-
     /// The newest snapshot, if no entry was applied after it.
-    fn up_to_date_snapshot(&self) -> Option<SnapshotId> {
+    pub(in crate::node) fn up_to_date_snapshot(&self) -> Option<SnapshotId> {
         let newest = self.snapshots.newest();
         newest.filter(|id| id.slot >= self.machine.applied())
     }
@@ -55,7 +49,7 @@ impl Node {
     pub(in crate::node) fn answer_backups(&mut self, id: SnapshotId) {
         let served = self.backups.0.extract_if(.., |(_, slot)| *slot <= id.slot);
         for (tag, _) in served.collect::<Vec<_>>() {
-            self.reply(tag, Reply::Snapshot { id });
+            self.reply(tag, self.read_reply(QueryResult::Snapshot(id)));
         }
     }
 

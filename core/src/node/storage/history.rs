@@ -5,7 +5,7 @@
 
 use crate::config::{Identity, PermittedLocks};
 use crate::node::Node;
-use crate::node::output::{Output, Reply};
+use crate::node::output::Output;
 use crate::query::{HistoryAccess, LiveClaims};
 use alloc::boxed::Box;
 
@@ -32,19 +32,19 @@ impl Node {
         }
     }
 
-    pub(in crate::node) fn history_reply(
+    pub(in crate::node) fn history_access(
         &self,
         identity: &Identity,
         visible: &PermittedLocks<'_>,
         live: LiveClaims,
-    ) -> Reply {
-        Reply::History(Box::new(HistoryAccess {
+    ) -> Box<HistoryAccess> {
+        Box::new(HistoryAccess {
             slot: self.machine.applied(),
             time: self.machine.time_of_day(self.machine.stamp()),
             unreliable: self.machine.unreliable_periods(),
             visible: visible.into(),
             may_read_config: self.may_read_config(identity),
             live,
-        }))
+        })
     }
 }

@@ -8,7 +8,7 @@ use crate::base::limits::SNAPSHOT_SLICE_RECORDS;
 use crate::base::time::HostTime;
 use crate::machine::StateScope;
 use crate::node::Node;
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{Failure, QueryResult};
 use alloc::boxed::Box;
 use core::task::Poll;
 
@@ -52,7 +52,12 @@ impl Node {
                 let next_slice_at = now.plus(SWEEP_PAUSE);
                 self.extract = Some(PendingExtract { tag, next_slice_at });
             }
-            Some(Poll::Ready(extract)) => self.reply(tag, Reply::Extract(Box::new(extract))),
+            Some(Poll::Ready(extract)) => {
+                self.reply(
+                    tag,
+                    self.read_reply(QueryResult::Extract(Box::new(extract))),
+                );
+            }
             None => self.reply_failure(tag, Failure::Busy), // a peer's snapshot has replaced the machine
         }
     }

@@ -4,6 +4,7 @@ use super::snapshots::{acquire_locks, follower};
 use super::*;
 use crate::base::ids::SnapshotId;
 use crate::base::limits::BACKUPS_MAX;
+use crate::node::output::QueryResult;
 
 fn world() -> World {
     let mut world = World::new(3);
@@ -21,7 +22,7 @@ fn request_backup(world: &mut World, node: u64) -> Tag {
 
 fn saved(world: &World, tag: Tag) -> SnapshotId {
     match world.reply(tag) {
-        Some(Reply::Snapshot { id }) => *id,
+        Some(Reply::Read(_, QueryResult::Snapshot(id))) => *id,
         other => panic!("{other:?}"),
     }
 }
@@ -102,7 +103,7 @@ fn only_some_requests_wait_and_one_that_left_makes_room() {
     let tag = |request| Tag { conn: 9, request };
     assert!((0..BACKUPS_MAX as u64).all(|number| node.queue_backup_request(tag(number))));
     assert!(!node.queue_backup_request(tag(99)));
-    assert_eq!(node.backup_reply(), Reply::Failed(Failure::Busy));
+    assert_eq!(node.up_to_date_snapshot(), None);
     node.on_caller_disconnected(tag(0), false);
     assert!(node.queue_backup_request(tag(99)));
 }

@@ -4,7 +4,7 @@ use super::*;
 use crate::base::ids::ChangeId;
 use crate::config::{Change, Policy};
 use crate::node::input::Admin;
-use crate::node::output::NotReady;
+use crate::node::output::{ConfigView, NotReady, QueryResult};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::Configure;
 
@@ -42,7 +42,9 @@ fn a_change_is_told_once_on_every_server() {
     let tag = world.submit(3, RetryIdentity::None, ClientRequest::Read(Query::Config));
     world.run(MS * 100);
     match world.reply(tag) {
-        Some(Reply::Config { shared, .. }) => assert_eq!(shared.version(), mark),
+        Some(Reply::Read(_, QueryResult::Config(ConfigView { shared, .. }))) => {
+            assert_eq!(shared.version(), mark)
+        }
         other => panic!("{other:?}"),
     }
 }
@@ -94,7 +96,10 @@ fn a_zone_begins_so_much_in_a_second_at_each_server_and_goes_on_with_what_it_has
         ClientRequest::Read(Query::Inspect { key }),
     );
     world.run(MS * 500);
-    assert!(matches!(world.reply(seen), Some(Reply::Lock { .. })));
+    assert!(matches!(
+        world.reply(seen),
+        Some(Reply::Read(_, QueryResult::Lock(_)))
+    ));
     let later = world.submit(1, RetryIdentity::None, acquire("d", 0));
     world.run(MS * 20);
     assert!(matches!(world.answer(later), Answer::Granted(_)));
@@ -163,7 +168,10 @@ fn an_operator_chooses_the_leader() {
         RetryIdentity::None,
         ClientRequest::Admin(Admin::HandOver { to }),
     );
-    assert!(matches!(world.reply(tag), Some(Reply::Servers { .. })));
+    assert!(matches!(
+        world.reply(tag),
+        Some(Reply::Read(_, QueryResult::Servers(_)))
+    ));
     world.run(MS * 1000);
     assert_eq!(world.leader(), 3);
 }

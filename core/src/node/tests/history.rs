@@ -6,6 +6,7 @@ use super::*;
 use crate::base::limits::HISTORY_BATCH_BYTES;
 use crate::base::time::TimeOfDay;
 use crate::config::{Retention, Role};
+use crate::node::output::QueryResult;
 use crate::protocol::history_record::{HistoryBatch, HistoryRecord, LogSpan, RecordReader};
 use crate::query::{ClaimFilter, HistoryAccess, HistoryQuery, LiveClaimQuery, LivePart, Scope};
 use alloc::format;
@@ -72,7 +73,7 @@ impl World {
         let tag = self.submit(node, RetryIdentity::None, ClientRequest::Read(query));
         self.run(MS * 50);
         match self.reply(tag) {
-            Some(Reply::History(access)) => (**access).clone(),
+            Some(Reply::Read(_, QueryResult::History(access))) => (**access).clone(),
             other => panic!("{other:?}"),
         }
     }

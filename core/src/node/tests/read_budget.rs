@@ -6,6 +6,7 @@ use crate::base::ids::{RequestSeq, SessionId, TicketId};
 use crate::base::limits::WATCH_PAUSE;
 use crate::base::test_case_counts::is_full_size;
 use crate::node::input::{Verify, Watch, WatchTarget};
+use crate::node::output::QueryResult;
 use crate::protocol::command::{Command, Operation, Validity};
 use crate::protocol::key::encode_path_prefix;
 use crate::query::{
@@ -384,7 +385,7 @@ fn a_congested_connection_gets_no_answers_and_takes_no_room_from_others() {
     let (replies, _) = large.round(vec![waits, other]);
     assert!(matches!(replies[..], [
         (Tag { conn: 2, .. }, Reply::Failed(Failure::Busy)),
-        (tag, Reply::Lock { .. }),
+        (tag, Reply::Read(_, QueryResult::Lock(_))),
     ] if tag == free));
     large.round(vec![congestion(2, false)]);
     assert_eq!(large.round(Vec::new()).0.len(), 9);
@@ -415,7 +416,9 @@ fn a_watch_searches_past_events_in_slices_and_then_waits() {
         .world
         .submit(1, RetryIdentity::None, acquire("later", 0));
     let reply = large.world.reply(tag);
-    assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
+    assert!(
+        matches!(reply, Some(Reply::Read(_, QueryResult::Events(page))) if page.transitions.len() == 1)
+    );
 }
 
 #[test]
@@ -460,11 +463,15 @@ fn a_watcher_of_a_congested_connection_gets_its_event_later() {
     assert_eq!(large.world.reply(long), None);
     // The end of a wait does not skip the event.
     let ended = large.world.reply(short);
-    assert!(matches!(ended, Some(Reply::Events { page, .. }) if page.upto == before));
+    assert!(
+        matches!(ended, Some(Reply::Read(_, QueryResult::Events(page))) if page.upto == before)
+    );
     large.world.step(1, congestion(false));
     large.world.run(MS);
     let reply = large.world.reply(long);
-    assert!(matches!(reply, Some(Reply::Events { page, .. }) if page.transitions.len() == 1));
+    assert!(
+        matches!(reply, Some(Reply::Read(_, QueryResult::Events(page))) if page.transitions.len() == 1)
+    );
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! §6.4).
 
 use super::*;
+use crate::node::output::QueryResult;
 use crate::replica::leader_fitness::Fitness;
 use crate::replica::message::LeaderBeat;
 
@@ -79,7 +80,10 @@ fn a_voter_that_promised_more_confirms_no_read() {
     world.begin_read();
     let round = world.last_round();
     assert_eq!(world.pong(round, own.next_for(NodeId::new(2))), None);
-    assert!(matches!(world.pong(round, own), Some(Reply::Lock { .. })));
+    assert!(matches!(
+        world.pong(round, own),
+        Some(Reply::Read(_, QueryResult::Lock(_)))
+    ));
 }
 
 /// The answer to an earlier ping may be older than another leader, and than the entries that it
@@ -95,7 +99,10 @@ fn a_round_that_began_before_a_read_confirms_it_not() {
     let after = world.last_round();
     assert!(after > before, "the read began a round of its own");
     assert_eq!(world.pong(before, own), None);
-    assert!(matches!(world.pong(after, own), Some(Reply::Lock { .. })));
+    assert!(matches!(
+        world.pong(after, own),
+        Some(Reply::Read(_, QueryResult::Lock(_)))
+    ));
 }
 
 /// One round confirms all reads that began before it, however many they are.
@@ -140,7 +147,7 @@ fn reads_of_one_tick_share_one_round() {
     assert!(world.net.is_empty(), "a round is under way");
     let answered = |world: &World| {
         let is_lock_reply = |(_, tag, reply): &&(u64, Tag, Reply)| {
-            tag.conn == 2 && matches!(reply, Reply::Lock { .. })
+            tag.conn == 2 && matches!(reply, Reply::Read(_, QueryResult::Lock(_)))
         };
         world.replies.iter().filter(is_lock_reply).count()
     };

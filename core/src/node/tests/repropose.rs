@@ -3,6 +3,7 @@
 use super::*;
 use crate::base::limits::FORWARD_RETRY;
 use crate::config::ElectionTimeout;
+use crate::node::output::QueryResult;
 
 /// A follower whose forwarded requests were lost until now. Its next attempt is seconds away.
 fn follower_in_backoff() -> (World, Tag) {
@@ -72,7 +73,10 @@ fn what_a_leader_takes_before_its_late_tick_is_decided_all_the_same() {
     assert_eq!(world.reply(sent), None);
     world.run(FORWARD_RETRY);
     assert!(matches!(world.answer(sent), Answer::Granted(_)));
-    assert!(matches!(world.reply(read), Some(Reply::Lock { .. })));
+    assert!(matches!(
+        world.reply(read),
+        Some(Reply::Read(_, QueryResult::Lock(_)))
+    ));
     assert_eq!(world.nodes[&1].view().ballot, ballot, "it led all the time");
 }
 

@@ -4,6 +4,7 @@ use super::*;
 use crate::base::ids::{RequestId, RequestSeq, SessionId, TicketId};
 use crate::base::limits::{COMMAND_ID_WINDOW, LEADERLESS_TIMEOUT, REQUEST_TIMEOUT};
 use crate::node::input::{Convert, Proof, Token};
+use crate::node::output::{LogPoint, QueryResult};
 use crate::protocol::answer::{Grant, Refusal};
 use crate::protocol::command::Operation;
 use crate::query::LockView;
@@ -51,7 +52,7 @@ fn view(world: &mut World, node: u64, path: &str) -> LockView {
     let tag = world.submit(node, RetryIdentity::None, request);
     world.run(MS * 300);
     match world.reply(tag) {
-        Some(Reply::Lock { view, .. }) => view.clone(),
+        Some(Reply::Read(_, QueryResult::Lock(view))) => view.clone(),
         other => panic!("no lock: {other:?}"),
     }
 }
@@ -95,7 +96,7 @@ fn a_stale_read_needs_no_quorum_and_says_where_it_was_true() {
     world.isolate(3);
     let tag = world.submit(3, RetryIdentity::None, request());
     let applied = world.nodes[&3].view().applied;
-    let Some(Reply::Lock { view, slot, .. }) = world.reply(tag) else {
+    let Some(Reply::Read(LogPoint { slot, .. }, QueryResult::Lock(view))) = world.reply(tag) else {
         panic!("it is answered at once");
     };
     assert_eq!((view.holders.len(), *slot), (1, applied));
@@ -104,7 +105,7 @@ fn a_stale_read_needs_no_quorum_and_says_where_it_was_true() {
     world.run(MS * 100);
     assert!(matches!(world.answer(more), Answer::Granted(_)));
     let tag = world.submit(3, RetryIdentity::None, request());
-    let Some(Reply::Lock { slot, .. }) = world.reply(tag) else {
+    let Some(Reply::Read(LogPoint { slot, .. }, QueryResult::Lock(_))) = world.reply(tag) else {
         panic!("it is answered at once");
     };
     assert_eq!(*slot, applied);
@@ -439,7 +440,7 @@ fn a_cut_off_leader_answers_no_read() {
     world.cut.clear();
     world.run(MS * 1000);
     assert!(
-        matches!(world.reply(tag), Some(Reply::Lock { .. })),
+        matches!(world.reply(tag), Some(Reply::Read(_, QueryResult::Lock(_)))),
         "asked again of the new leader"
     );
 }

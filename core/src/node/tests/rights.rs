@@ -4,7 +4,7 @@ use super::*;
 use crate::base::ids::{ChangeId, RequestId, SessionId, TicketId};
 use crate::config::{Enforcement, KeyHash, Quota, Right, Role, Rule, UserQuota, Verb};
 use crate::node::input::{Admin, Proof, Token, Verify, Watch, WatchTarget};
-use crate::node::output::AuditReason;
+use crate::node::output::{AuditReason, QueryResult};
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::{Cause, Configure, Force, Kill, Write};
 use crate::protocol::key::parse_pattern;
@@ -525,7 +525,9 @@ fn answers_leave_out_the_locks_that_a_user_may_not_see() {
     request_as(&mut world, "", acquire("secret/y", 0));
     let key = path("deploy/prod");
     let lock = query_as_user(&mut world, Query::Inspect { key: key.clone() });
-    assert!(matches!(lock, Reply::Lock { view, .. } if view.holders[0].others.is_empty()));
+    assert!(
+        matches!(lock, Reply::Read(_, QueryResult::Lock(view)) if view.holders[0].others.is_empty())
+    );
     let verify = Verify::fence(key, proof.fence);
     query_as_user(&mut world, Query::Verify(verify));
     let limit = 1;
@@ -534,14 +536,18 @@ fn answers_leave_out_the_locks_that_a_user_may_not_see() {
         ..Listing::default()
     };
     let listed = query_as_user(&mut world, Query::List(listing));
-    assert!(matches!(listed, Reply::Locks { page, .. } if page.locks.len() == 1 && !page.more));
+    assert!(
+        matches!(listed, Reply::Read(_, QueryResult::Locks(page)) if page.locks.len() == 1 && !page.more)
+    );
     let (prefix, selector) = (Bytes::new(), None);
     let query = EventQuery {
         of: Scope::Locks { prefix, selector },
         ..event_query("a")
     };
     let page = query_as_user(&mut world, Query::Events(query));
-    assert!(matches!(page, Reply::Events { page, .. } if page.transitions.len() == 1));
+    assert!(
+        matches!(page, Reply::Read(_, QueryResult::Events(page)) if page.transitions.len() == 1)
+    );
     // The user may not take the claim either, because it has another lock that the request does not
     // name.
     let force = Force {
@@ -573,14 +579,14 @@ fn a_claim_that_a_user_may_not_see_is_not_there() {
         ..TicketQuery::default()
     };
     let all = query_as_user(&mut world, Query::Waiting(crowd));
-    assert!(matches!(all, Reply::Waiting { page, .. } if page.claims.is_empty()));
+    assert!(matches!(all, Reply::Read(_, QueryResult::Waiting(page)) if page.rows.is_empty()));
     for ticket in [ticket, TicketId::new(3)] {
         let reply = request_as(
             &mut world,
             "read",
             ClientRequest::Read(Query::Position { ticket }),
         );
-        assert!(matches!(reply, Reply::Position { place: None, .. }));
+        assert!(matches!(reply, Reply::Read(_, QueryResult::Position(None))));
         let cancelled = request_as(&mut world, "lock", ClientRequest::Cancel { ticket });
         let refused = Answer::Refused(Refusal::NoSuchTicket);
         assert!(matches!(cancelled, Reply::Decided { answer, .. } if answer == refused));
@@ -624,7 +630,9 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
         let hidden = world.reply(tag).expect("it is answered").clone();
         // The log advances meanwhile, so slots and times differ.
         let text = |reply: &Reply| match reply {
-            Reply::Servers { .. } | Reply::Me { .. } => "who".into(),
+            Reply::Read(_, QueryResult::Servers(_)) | Reply::Read(_, QueryResult::Me(_)) => {
+                "who".into()
+            }
             Reply::Decided { answer, .. } => alloc::format!("{answer:?}"),
             other => alloc::format!("{other:?}").replace("nowhere", "prod"),
         };
@@ -732,7 +740,7 @@ fn a_holder_is_found_by_its_fence_only_for_readers_of_its_lock() {
             ClientRequest::Read(Query::Holder { fence }),
         );
         assert!(
-            matches!(&reply, Reply::Locks { page, .. } if page.locks.len() == row_count),
+            matches!(&reply, Reply::Read(_, QueryResult::Locks(page)) if page.locks.len() == row_count),
             "{reply:?}"
         );
     }

@@ -3,6 +3,7 @@
 use super::*;
 use crate::base::ids::{Fence, RequestSeq, SessionId};
 use crate::node::input::{Proof, Token, Verify};
+use crate::node::output::{QueryResult, Verification};
 use crate::protocol::answer::Grant;
 use crate::protocol::lock_set::Part;
 use crate::query::Verdict;
@@ -41,7 +42,7 @@ fn request_verify(world: &mut World, verify: Verify) -> Reply {
 
 fn verdict(world: &mut World, verify: Verify) -> Verdict {
     match request_verify(world, verify) {
-        Reply::Verdict { verdict, .. } => verdict,
+        Reply::Read(_, QueryResult::Verdict(Verification { verdict, .. })) => verdict,
         other => panic!("no verdict: {other:?}"),
     }
 }

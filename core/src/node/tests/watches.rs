@@ -4,6 +4,7 @@ use super::*;
 use crate::base::ids::TicketId;
 use crate::base::limits::WATCH_PAUSE;
 use crate::node::input::{Watch, WatchTarget};
+use crate::node::output::QueryResult;
 use crate::protocol::key;
 use crate::protocol::lock_set::Part;
 use crate::query::EventId;
@@ -30,7 +31,7 @@ fn watch(of: Scope, after: Option<EventId>) -> ClientRequest {
 
 fn page(world: &World, tag: Tag) -> &EventPage {
     match world.reply(tag) {
-        Some(Reply::Events { page, .. }) => page,
+        Some(Reply::Read(_, QueryResult::Events(page))) => page,
         other => panic!("no past: {other:?}"),
     }
 }
@@ -78,7 +79,9 @@ fn watch_position(ticket: TicketId, position: u64) -> ClientRequest {
 
 fn position_of(world: &World, tag: Tag) -> Option<u64> {
     match world.reply(tag) {
-        Some(Reply::Position { place: view, .. }) => view.as_ref().map(|view| view.position),
+        Some(Reply::Read(_, QueryResult::Position(view))) => {
+            view.as_ref().map(|view| view.position)
+        }
         other => panic!("no place: {other:?}"),
     }
 }

@@ -4,7 +4,7 @@ use super::members::{A_WHILE, apply_change, assert_held, hold};
 use super::snapshots::{acquire_locks, applied, cluster_without_log_cache, follower};
 use super::*;
 use crate::config::Role;
-use crate::node::output::NotReady;
+use crate::node::output::{NotReady, QueryResult};
 
 /// Gives `node` another role, and waits until it has taken effect.
 fn set_role(world: &mut World, node: u64, role: Role) {
@@ -68,7 +68,10 @@ fn it_has_no_locks_and_refuses_clients_but_not_operators() {
         ClientRequest::Read(Query::Config),
     );
     world.run(MS * 100);
-    assert!(matches!(world.reply(tag), Some(Reply::Config { .. })));
+    assert!(matches!(
+        world.reply(tag),
+        Some(Reply::Read(_, QueryResult::Config(_)))
+    ));
     let policy = Change::Policy(Policy {
         members_min: 1,
         ..Policy::default()

@@ -11,14 +11,14 @@ use super::stream_registers::{RegisterError, Registers, bad_value};
 use super::{
     StreamError, opcodes as n, put_execute, put_fixed, put_flag, put_int, put_text, truncate_text,
 };
-use crate::base::ids::{Fence, NodeId, RequestId, Slot, Version};
-use crate::base::time::ClusterTime;
+use crate::base::ids::{Fence, RequestId, Slot, Version};
 use crate::base::token::Token;
 use crate::config::{Config, SharedConfig};
-use crate::node::output::{Failure, Reply};
+use crate::node::input::Proof;
+use crate::node::output::{Failure, LogPoint, QueryResult, Reply, ServerList, SessionHoldings};
 use crate::protocol::answer::{Answer, Grant, Refusal};
 use crate::protocol::schema::schema;
-use crate::query::{DryRun, ItemView, SessionContents};
+use crate::query::{DryRun, ItemView};
 use crate::wire::codes::{self, Code};
 use alloc::boxed::Box;
 use alloc::string::ToString;
@@ -210,49 +210,11 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
             put_item(out, item.as_deref());
             put_decided_answer(out, open.execute, answer, *token, *slot, config)
         }
-        Reply::Lock { slot, stamp, .. }
-        | Reply::Verdict { slot, stamp, .. }
-        | Reply::Locks { slot, stamp, .. }
-        | Reply::Position { slot, stamp, .. }
-        | Reply::DryRun { slot, stamp, .. }
-        | Reply::Events { slot, stamp, .. }
-        | Reply::Limits { slot, stamp, .. }
-        | Reply::Items { slot, stamp, .. }
-        | Reply::Queues { slot, stamp, .. } => {
-            let end = put_query_result(out, reply);
-            put_read_point(out, *slot, *stamp, open.is_stale);
-            end
-        }
         Reply::Resumed => {
             open.session.put(out, n::SESSION_ID);
             n::RESUME_SESSION
         }
-        Reply::Servers {
-            nodes,
-            leader,
-            applied,
-            digest,
-        } => put_server_list(out, config, (nodes, *leader), (*applied, *digest)),
-        Reply::SessionContents {
-            contents,
-            tokens,
-            slot,
-        } => put_session_answer(out, contents, tokens, *slot),
-        Reply::OwnedGrant { proof, slot } => {
-            proof.iter().for_each(|it| it.put(out, n::UNLOCK_TOKEN));
-            slot.put(out, n::LOG_INDEX);
-            n::FIND_OWNED
-        }
-        Reply::Me { user, slot, .. } => put_authenticated_user(out, user, *slot),
-        // Only HTTP asks for these.
-        Reply::Config { .. }
-        | Reply::Snapshot { .. }
-        | Reply::Extract(_)
-        | Reply::WaiterNames(_)
-        | Reply::RequestState { .. }
-        | Reply::Sessions { .. }
-        | Reply::Waiting { .. }
-        | Reply::History(_) => n::CONFIGURE,
+        Reply::Read(point, result) => put_query_result(out, open, config, *point, result),
         Reply::Failed(failure) => {
             put_error_code(out, codes::of_failure(failure), &failure.to_string());
             if let Failure::Late { slot } = failure {
@@ -265,69 +227,82 @@ pub(super) fn put_reply(out: &mut BytesMut, open: &OpenRequest, config: &Config,
 }
 
 /// Writes what a query has read, and returns the command that ends the answer.
-fn put_query_result(out: &mut BytesMut, reply: &Reply) -> u16 {
-    match reply {
-        Reply::Lock { view, .. } => {
+fn put_query_result(
+    out: &mut BytesMut,
+    open: &OpenRequest,
+    config: &Config,
+    point: LogPoint,
+    result: &QueryResult,
+) -> u16 {
+    let end = match result {
+        QueryResult::Lock(view) => {
             put_lock_view(out, view);
             n::QUERY
         }
-        Reply::Verdict { verdict, .. } => {
-            put_verify_result(out, verdict);
+        QueryResult::Verdict(verification) => {
+            put_verify_result(out, &verification.verdict);
             n::VERIFY
         }
-        Reply::Locks { page, .. } => {
+        QueryResult::Locks(page) => {
             page.locks.iter().for_each(|lock| put_lock_view(out, lock));
             put_flag(out, n::MORE, page.more);
             n::LIST
         }
-        Reply::Position {
-            place: position, ..
-        } => {
+        QueryResult::Position(position) => {
             put_queue_position(out, position.as_ref());
             n::PLACE
         }
-        Reply::DryRun { outcome, .. } => {
+        QueryResult::DryRun(outcome) => {
             put_dry_run(out, outcome);
             n::EXPLAIN
         }
-        Reply::Events { page, .. } => {
+        QueryResult::Events(page) => {
             put_event_page(out, page);
             n::WATCH
         }
-        Reply::Limits { page: Ok(page), .. } => {
+        QueryResult::Limits(Ok(page)) => {
             put_page(out, page, n::LIMIT_ROW);
             n::LIST_LIMITS
         }
-        Reply::Limits {
-            page: Err(refusal), ..
-        } => {
+        QueryResult::Limits(Err(refusal)) => {
             put_refusal(out, refusal);
             n::REJECTED
         }
-        Reply::Items { page, .. } => {
+        QueryResult::Items(page) => {
             put_page(out, page, n::ITEM_ROW);
             n::LIST_ITEMS
         }
-        Reply::Queues { page, .. } => {
+        QueryResult::Queues(page) => {
             put_page(out, page, n::QUEUE_ROW);
             n::LIST_QUEUES
         }
-        Reply::Decided { .. }
-        | Reply::Resumed
-        | Reply::Servers { .. }
-        | Reply::SessionContents { .. }
-        | Reply::OwnedGrant { .. }
-        | Reply::Me { .. }
-        | Reply::Config { .. }
-        | Reply::Snapshot { .. }
-        | Reply::Extract(_)
-        | Reply::WaiterNames(_)
-        | Reply::RequestState { .. }
-        | Reply::Sessions { .. }
-        | Reply::Waiting { .. }
-        | Reply::History(_)
-        | Reply::Failed(_) => panic!("the reply is of a query about locks"),
+        // These answers have no agreed time.
+        QueryResult::Servers(servers) => return put_server_list(out, config, servers, point.slot),
+        QueryResult::SessionContents(holdings) => {
+            return put_session_answer(out, holdings, point.slot);
+        }
+        QueryResult::OwnedGrant(proof) => return put_owned_grant(out, proof.as_ref(), point.slot),
+        QueryResult::Me(me) => return put_authenticated_user(out, &me.user, point.slot),
+        // Only HTTP asks for these.
+        QueryResult::Config(_)
+        | QueryResult::Snapshot(_)
+        | QueryResult::Extract(_)
+        | QueryResult::WaiterNames(_)
+        | QueryResult::RequestState(_)
+        | QueryResult::Sessions(_)
+        | QueryResult::Waiting(_)
+        | QueryResult::History(_) => return n::CONFIGURE,
+    };
+    put_read_point(out, point, open.is_stale);
+    end
+}
+
+fn put_owned_grant(out: &mut BytesMut, proof: Option<&Proof>, slot: Slot) -> u16 {
+    if let Some(proof) = proof {
+        proof.put(out, n::UNLOCK_TOKEN);
     }
+    slot.put(out, n::LOG_INDEX);
+    n::FIND_OWNED
 }
 
 fn put_authenticated_user(out: &mut BytesMut, user: &str, slot: Slot) -> u16 {
@@ -341,14 +316,9 @@ fn put_authenticated_user(out: &mut BytesMut, user: &str, slot: Slot) -> u16 {
 }
 
 /// Writes what a session has, or that there is no such session.
-fn put_session_answer(
-    out: &mut BytesMut,
-    contents: &Result<SessionContents, Refusal>,
-    tokens: &[Token],
-    slot: Slot,
-) -> u16 {
-    let end = match contents {
-        Ok(of) => put_session_contents(out, of, tokens),
+fn put_session_answer(out: &mut BytesMut, holdings: &SessionHoldings, slot: Slot) -> u16 {
+    let end = match &holdings.contents {
+        Ok(contents) => put_session_contents(out, contents, &holdings.tokens),
         Err(refusal) => {
             put_refusal(out, refusal);
             n::REJECTED
@@ -359,10 +329,10 @@ fn put_session_answer(
 }
 
 /// Writes the slot and the time at which a read is true, and whether it may be outdated.
-fn put_read_point(out: &mut BytesMut, slot: Slot, stamp: ClusterTime, is_stale: bool) {
+fn put_read_point(out: &mut BytesMut, point: LogPoint, is_stale: bool) {
     put_flag(out, n::STALE, is_stale);
-    put_int(out, n::LOG_INDEX, slot.get());
-    put_int(out, n::AGREED_TIME_NS, stamp.as_nanos());
+    put_int(out, n::LOG_INDEX, point.slot.get());
+    put_int(out, n::AGREED_TIME_NS, point.stamp.as_nanos());
 }
 
 /// Whether a reply is the last one to its request.
@@ -483,9 +453,14 @@ fn put_error_code<B: BufMut>(out: &mut B, code: Code, text: &str) {
 fn put_server_list(
     out: &mut BytesMut,
     config: &Config,
-    (nodes, leader): (&[NodeId], Option<NodeId>),
-    (applied, digest): (Slot, u64),
+    servers: &ServerList,
+    applied: Slot,
 ) -> u16 {
+    let ServerList {
+        nodes,
+        leader,
+        digest,
+    } = servers;
     for node in nodes {
         let member = config.members().iter().find(|member| member.node == *node);
         node.put(out, n::SERVER_ID);
@@ -494,7 +469,7 @@ fn put_server_list(
             member.http.put(out, n::HTTP_ADDRESS);
             member.location.put(out, n::LOCATION_DOMAIN);
         }
-        put_flag(out, n::LEADER, leader == Some(*node));
+        put_flag(out, n::LEADER, *leader == Some(*node));
         put_execute(out, n::SERVER_ROW);
     }
     config.me().put(out, n::SERVER_ID);

@@ -14,7 +14,7 @@ use crate::base::time::HostTime;
 use crate::base::token::PublicKey;
 use crate::config::{Config, Identity, KeyHash, Principal};
 use crate::node::input::{ClientRequest, Request};
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{Failure, QueryResult, Reply, SessionHoldings};
 use crate::protocol::answer::{Answer, Refusal};
 use crate::wire::codes;
 use alloc::boxed::Box;
@@ -90,7 +90,7 @@ const fn can_prove_session(request: &ClientRequest) -> bool {
 fn bind_reply_tokens(key: &PublicKey, reply: &Reply) -> Option<Reply> {
     let has_tokens = matches!(
         reply,
-        Reply::Decided { token: Some(_), .. } | Reply::SessionContents { .. }
+        Reply::Decided { token: Some(_), .. } | Reply::Read(_, QueryResult::SessionContents(_))
     );
     let mut reply = has_tokens.then(|| reply.clone())?;
     let tokens = if let Reply::Decided {
@@ -100,7 +100,9 @@ fn bind_reply_tokens(key: &PublicKey, reply: &Reply) -> Option<Reply> {
     } = &mut reply
     {
         core::slice::from_mut(token)
-    } else if let Reply::SessionContents { tokens, .. } = &mut reply {
+    } else if let Reply::Read(_, QueryResult::SessionContents(SessionHoldings { tokens, .. })) =
+        &mut reply
+    {
         tokens
     } else {
         return None;

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{ClusterId, ZoneId};
 use tenure_core::node::input::{ClientRequest, Proof, Query};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{QueryResult, Reply};
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{Acquire, Mode};
 use tenure_core::protocol::key::{Key, Value};
@@ -158,7 +158,8 @@ impl Client {
         // With a small budget, a later entry makes the grant.
         loop {
             let read = self.read(Query::Inspect { key: key.clone() }).await?;
-            if matches!(&read.reply, Reply::Lock { view, .. } if !view.holders.is_empty()) {
+            if matches!(&read.reply, Reply::Read(_, QueryResult::Lock(view)) if !view.holders.is_empty())
+            {
                 break;
             }
             self.sim.sleep(100 * MS).await;
@@ -170,7 +171,7 @@ impl Client {
             })
             .await?;
         let proof = match &found.reply {
-            Reply::OwnedGrant { proof, .. } => proof.clone(),
+            Reply::Read(_, QueryResult::OwnedGrant(proof)) => proof.clone(),
             _ => None,
         };
         self.require(proof.is_some(), KEEPS_TURN, &found)?;

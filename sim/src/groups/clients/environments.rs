@@ -11,7 +11,7 @@ use bytes::Bytes;
 use tenure_core::base::ids::{ClusterId, ZoneId};
 use tenure_core::base::limits::LEASE_MS_MAX;
 use tenure_core::node::input::{ClientRequest, Query, Verify};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{QueryResult, Reply, Verification};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Acquire, Lifetime, Mode, RetryIdentity};
 use tenure_core::protocol::key::{Key, Value};
@@ -91,7 +91,7 @@ impl Client {
             let verified = self
                 .read(Query::Verify(Verify::fence(key.clone(), fence)))
                 .await?;
-            let is_long = matches!(&verified.reply, Reply::Verdict { verdict, .. }
+            let is_long = matches!(&verified.reply, Reply::Read(_, QueryResult::Verdict(Verification { verdict, .. }))
                 if verdict.held.iter().any(|it| it.remaining_ms > Some(LEASE_MS_MAX - HOUR_MS)));
             self.check_kept(since, is_long, PROPERTY, &verified);
             let found = self
@@ -101,7 +101,9 @@ impl Client {
                 })
                 .await?;
             let proof = match &found.reply {
-                Reply::OwnedGrant { proof, .. } => proof.clone().filter(|it| it.fence == fence),
+                Reply::Read(_, QueryResult::OwnedGrant(proof)) => {
+                    proof.clone().filter(|it| it.fence == fence)
+                }
                 _ => None,
             };
             self.check_kept(since, proof.is_some(), PROPERTY, &found);

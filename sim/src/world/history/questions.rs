@@ -14,7 +14,7 @@ use std::time::Duration;
 use tenure_core::base::ids::{Fence, Slot, Tag, TicketId};
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{QueryResult, Reply};
 use tenure_core::protocol::history_record::LogPoint;
 use tenure_core::query::{
     ClaimFilter, HistoryAccess, HistoryQuery, LiveClaimQuery, LivePart, Scope,
@@ -131,7 +131,7 @@ impl World {
 
     /// A node has answered a request. If it has refused a question, that ends.
     pub(super) fn on_history_reply(&mut self, server: usize, tag: Tag, reply: &Reply) {
-        let Reply::History(access) = reply else {
+        let Reply::Read(_, QueryResult::History(access)) = reply else {
             self.histories.questions.remove(&tag);
             self.histories.period_questions.remove(&tag);
             return;

@@ -1,13 +1,13 @@
 //! Claims for any of many locks: the locks to choose from, and the one to begin with.
 
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::request::params::{AnyOfStrategy, ClaimParams, resolve_lock_mode};
 use crate::response::problem::{Problem, reject_field_if};
 use bytes::Bytes;
 use std::hash::{BuildHasher, RandomState};
 use tenure_core::base::hash::hash64_seeded;
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{Key, KeyKind, encode_path_prefix};
@@ -176,17 +176,13 @@ async fn search_locks(
     is_stale: bool,
 ) -> Result<FoundLocks, Problem> {
     let query = Query::Pool(Box::new(search.clone()));
-    match context.query_node(query.into_request(is_stale)).await? {
-        Reply::Locks { page, .. } => {
-            let tainted = page.locks.iter().filter(|it| it.card.is_some());
-            Ok(FoundLocks {
-                is_retry: false,
-                tainted: tainted.map(|it| it.key.clone()).collect(),
-                keys: page.locks.into_iter().map(|it| it.key).collect(),
-            })
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let page = read!(context, query.into_request(is_stale), Locks)?.value;
+    let tainted = page.locks.iter().filter(|lock| lock.card.is_some());
+    Ok(FoundLocks {
+        is_retry: false,
+        tainted: tainted.map(|lock| lock.key.clone()).collect(),
+        keys: page.locks.into_iter().map(|lock| lock.key).collect(),
+    })
 }
 
 /// Refuses fields that would otherwise be ignored. A claim either names its locks, or searches for

@@ -4,6 +4,7 @@
 //! ends or has been silent for [`SILENCE`]. It cannot know how long a line was on its way, so each line,
 //! and the grant too, is sent only if the lease outlasts the trust that it gives.
 
+use crate::context::query_results::read;
 use crate::context::{Context, next_answer_with_token};
 use crate::handlers::acquire::wait::{WaitOptions, await_turn, claim_result_response};
 use crate::request::cursor::PAGE_DEFAULT;
@@ -15,7 +16,7 @@ use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_core::client::lease_validity;
 use tenure_core::node::input::{ClientRequest, ExitTerms, Proof, Watch, WatchTarget};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::output::Failure;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Acquire, RetryIdentity};
 use tenure_core::query::{Claim, EventId, EventQuery, LockEvent, LockEventKind, Scope};
@@ -259,23 +260,19 @@ async fn wait_for_grant_end_event(
             after: *since,
             limit: PAGE_DEFAULT,
         });
-        let wait_ms = TTL_MS;
-        match context
-            .query_node(ClientRequest::Watch(Watch {
-                what: target,
-                wait_ms,
-            }))
-            .await
-        {
-            Ok(Reply::Events { page, .. }) => {
-                *since = Some(page.upto);
-                if page.is_cut || page.transitions.iter().any(ends) {
-                    return Ok(());
-                }
-            }
+        let watch = Watch {
+            what: target,
+            wait_ms: TTL_MS,
+        };
+        let page = match read!(context, ClientRequest::Watch(watch), Events) {
+            Ok(seen) => seen.value,
             Err(problem) if problem.has_code(codes::NO_QUORUM) => return Err(problem),
             // The next renewal shows it, too.
-            Ok(_) | Err(_) => std::future::pending().await,
+            Err(_) => std::future::pending().await,
+        };
+        *since = Some(page.upto);
+        if page.is_cut || page.transitions.iter().any(ends) {
+            return Ok(());
         }
     }
 }

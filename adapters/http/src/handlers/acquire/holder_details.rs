@@ -2,11 +2,11 @@
 //! without it.
 
 use crate::context::Context;
+use crate::context::query_results::read;
 use crate::response::problem::Problem;
 use std::time::Duration;
 use tenure_core::base::ids::Fence;
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
 use tenure_core::query::{LockView, WaiterNames};
 use tenure_rt::clock;
 
@@ -15,13 +15,9 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_millis(500);
 
 async fn find_holder(context: &Context, fence: Fence, is_stale: bool) -> Option<LockView> {
     let query = Query::Holder { fence }.into_request(is_stale);
-    match clock::timeout(LOOKUP_TIMEOUT, context.query_node(query))
-        .await?
-        .ok()?
-    {
-        Reply::Locks { mut page, .. } => page.locks.pop(),
-        _ => None,
-    }
+    let lookup = async { read!(context, query, Locks) };
+    let mut page = clock::timeout(LOOKUP_TIMEOUT, lookup).await?.ok()?.value;
+    page.locks.pop()
 }
 
 /// The users and owners of the waiters in a view that this server has just given.
@@ -30,13 +26,12 @@ pub(crate) async fn find_waiter_names(context: &Context, view: &LockView) -> Vec
         return Vec::new();
     }
     let key = view.key.clone();
-    match context
-        .query_node(Query::WaiterNames { key }.into_request(true))
-        .await
-    {
-        Ok(Reply::WaiterNames(names)) => names,
-        _ => Vec::new(),
-    }
+    let names = read!(
+        context,
+        ClientRequest::Stale(Query::WaiterNames { key }),
+        WaiterNames
+    );
+    names.map(|seen| seen.value).unwrap_or_default()
 }
 
 /// Adds the user, the owner and the time left to each holder of a refusal, and its locks if the claim has

@@ -1,8 +1,7 @@
 //! Requests that may wait: claims and conversions.
 
-use crate::context::{
-    AnswerWithToken, Context, answer_to_problem, next_answer_with_token, reply_to_problem,
-};
+use crate::context::query_results::read;
+use crate::context::{AnswerWithToken, Context, answer_to_problem, next_answer_with_token};
 use crate::handlers::lock_bodies;
 use crate::response::problem::{HandlerResult, Problem};
 use crate::state::node_gateway::Call;
@@ -14,7 +13,6 @@ use std::time::Duration;
 use tenure_core::base::ids::{Slot, TicketId};
 use tenure_core::base::limits::REQUEST_TIMEOUT;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Grant, Refusal};
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::KeyKind;
@@ -217,10 +215,8 @@ impl Context {
 
     async fn query_position(&self, ticket: TicketId) -> Result<(Option<u64>, Slot), Problem> {
         let query = ClientRequest::Stale(Query::BarePosition { ticket });
-        match self.for_internal_query().query_node(query).await? {
-            Reply::Position { place, slot, .. } => Ok((place.map(|it| it.position), slot)),
-            reply => Err(reply_to_problem(reply)),
-        }
+        let seen = read!(self.for_internal_query(), query, Position)?;
+        Ok((seen.value.map(|view| view.position), seen.slot))
     }
 
     /// Answers a request that does not wait, although its claim does. The queue entry stays if the

@@ -1,6 +1,7 @@
 //! Reads and changes the shared configuration.
 
-use crate::context::{Context, answer_to_problem, reply_to_problem};
+use crate::context::query_results::read;
+use crate::context::{Context, answer_to_problem};
 use crate::response::json_document::{documents, json_ok_at_slot, with_etag};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::transport::body::Response;
@@ -11,7 +12,6 @@ use tenure_core::base::time::ClusterTime;
 use tenure_core::config::{Change, ConfigVersion, SharedConfig};
 use tenure_core::groups::check_groups_can_copy;
 use tenure_core::node::input::{Admin, ClientRequest, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::Configure;
 use tenure_core::wire::codes;
@@ -50,18 +50,8 @@ impl Context {
         &self,
         is_stale: bool,
     ) -> Result<(SharedConfig, Slot, ClusterTime), Problem> {
-        match self
-            .query_node(Query::Config.into_request(is_stale))
-            .await?
-        {
-            Reply::Config {
-                shared,
-                slot,
-                stamp,
-                ..
-            } => Ok((*shared, slot, stamp)),
-            reply => Err(reply_to_problem(reply)),
-        }
+        let seen = read!(self, Query::Config.into_request(is_stale), Config)?;
+        Ok((*seen.value.shared, seen.slot, seen.stamp))
     }
 
     /// Makes the change that `change` computes from the current configuration. If another change

@@ -6,7 +6,8 @@
 //! watch and its page.
 
 use super::{EventBody, list_page, parse_lock_scope};
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::request::cursor::PAGE_DEFAULT;
 use crate::request::head::single_header_text;
 use crate::request::params::{EventParams, EventStream, parse_since_header};
@@ -21,8 +22,8 @@ use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use std::fmt::Write;
 use std::time::Duration;
 use tenure_core::base::time::ClusterTime;
-use tenure_core::node::input::{ClientRequest, Watch, WatchTarget};
-use tenure_core::node::output::{Failure, Reply};
+use tenure_core::node::input::{Watch, WatchTarget};
+use tenure_core::node::output::Failure;
 use tenure_core::query::{DetailedEventPage, EventId, EventQuery};
 use tenure_rt::clock::millis;
 use tenure_rt::sync::mpsc;
@@ -171,21 +172,16 @@ async fn poll_events(
     query: &EventQuery,
     wait: Duration,
 ) -> Result<EventText, Problem> {
-    let (target, wait_ms) = (WatchTarget::Locks(query.clone()), millis(wait));
-    match context
-        .query_node(ClientRequest::Watch(Watch {
-            what: target,
-            wait_ms,
-        }))
-        .await?
-    {
-        Reply::Events { page, stamp, .. } => Ok(EventText {
-            text: format_events(&page, stamp).into(),
-            upto: page.upto,
-            fetched_at: clock::now(),
-        }),
-        reply => Err(reply_to_problem(reply)),
-    }
+    let watch = Watch {
+        what: WatchTarget::Locks(query.clone()),
+        wait_ms: millis(wait),
+    };
+    let seen = read!(context, ClientRequest::Watch(watch), Events)?;
+    Ok(EventText {
+        text: format_events(&seen.value, seen.stamp).into(),
+        upto: seen.value.upto,
+        fetched_at: clock::now(),
+    })
 }
 
 fn format_events(page: &DetailedEventPage, now: ClusterTime) -> String {

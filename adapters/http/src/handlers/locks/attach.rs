@@ -3,7 +3,8 @@
 //! The grant stays a lease that its holder renews. Only a close from the holder's own kernel ends it early. After any
 //! other end of the connection the holder may be alive, and attaches again.
 
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::request::params::requests;
 use crate::response::json_document::{documents, json_ok_at_slot};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
@@ -15,7 +16,6 @@ use tenure_core::base::ids::Slot;
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::config::Config;
 use tenure_core::node::input::{ClientRequest, ExitTerms, Proof, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
 use tenure_core::wire::codes;
 use tenure_rt::sync::mpsc;
@@ -87,25 +87,20 @@ fn require_direct_connection(context: &Context, claimed: SocketAddr) -> Result<(
 /// Fails unless the grant holds.
 async fn check_grant(context: &Context, proof: &Proof) -> Result<(ExitTerms, Slot), Problem> {
     let query = Query::Verify(proof.clone().into());
-    match context.query_node(ClientRequest::Read(query)).await? {
-        Reply::Verdict {
-            verdict,
-            lock_delay_ms,
-            slot,
-            ..
-        } => {
-            let holder = verdict
-                .held
-                .ok_or_else(|| Problem::from_refusal(Refusal::NotHeld, None, slot))?;
-            let terms = ExitTerms {
-                held_ms: holder.held_ms,
-                at_least_ms: 0,
-                lock_delay_ms,
-            };
-            Ok((terms, slot))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, ClientRequest::Read(query), Verdict)?;
+    let not_held = || Problem::from_refusal(Refusal::NotHeld, None, seen.slot);
+    let terms = ExitTerms {
+        held_ms: seen
+            .value
+            .verdict
+            .held
+            .as_ref()
+            .ok_or_else(not_held)?
+            .held_ms,
+        at_least_ms: 0,
+        lock_delay_ms: seen.value.lock_delay_ms,
+    };
+    Ok((terms, seen.slot))
 }
 
 /// Keeps the response open until the grant ends, or until another server would be a better witness.

@@ -1,6 +1,7 @@
 //! Requests with which operators take a lock from its holder, or end another client's session.
 
-use crate::context::{Context, reply_to_problem, respond};
+use crate::context::query_results::read;
+use crate::context::{Context, respond};
 use crate::request::params::requests;
 use crate::response::json_document::{documents, to_strings, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
@@ -8,7 +9,6 @@ use std::borrow::Cow;
 use tenure_core::base::ids::{Fence, SessionId};
 use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::{self, Cause};
 use tenure_core::protocol::key::Key;
@@ -99,12 +99,7 @@ async fn fetch_sibling_locks(
     fence: Fence,
 ) -> Result<Vec<Key>, Problem> {
     let key = key.clone();
-    let reply = context
-        .query_node(ClientRequest::Read(Query::Inspect { key }))
-        .await?;
-    let Reply::Lock { view, .. } = reply else {
-        return Err(reply_to_problem(reply));
-    };
+    let view = read!(context, ClientRequest::Read(Query::Inspect { key }), Lock)?.value;
     let mut holders = view.holders.into_iter();
     let held = holders.find(|holder| holder.fence == fence);
     Ok(held.map_or_else(Vec::new, |held| held.others))

@@ -3,8 +3,9 @@
 //! A linearizable read finds the grant with its proof. The request then goes on like one with that
 //! token, so the log has no commands for owners.
 
+use crate::context::Context;
 use crate::context::late_copies::RequestMarker;
-use crate::context::{Context, reply_to_problem};
+use crate::context::query_results::read;
 use crate::handlers::lock_bodies::ReleasedBody;
 use crate::response::dry_run::dry_run_response;
 use crate::response::json_document::{json_ok_at_slot, utf8_lossy};
@@ -14,7 +15,6 @@ use std::ops::ControlFlow;
 use tenure_core::base::ids::{Fence, Slot};
 use tenure_core::base::token::TokenText;
 use tenure_core::node::input::{ClientRequest, Proof, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
 use tenure_core::query::{DryRun, HolderView, RequestState};
 
@@ -39,12 +39,11 @@ impl Context {
             key: self.lock_key(),
             owner: owner.into(),
         };
-        match self.query_node(ClientRequest::Read(query)).await? {
-            Reply::OwnedGrant { proof, slot } => Ok(proof
-                .filter(|proof| expected.is_none_or(|fence| fence == proof.fence))
-                .map_or(OwnedGrant::NotHeld(slot), OwnedGrant::Held)),
-            reply => Err(reply_to_problem(reply)),
-        }
+        let seen = read!(self, ClientRequest::Read(query), OwnedGrant)?;
+        let proof = seen
+            .value
+            .filter(|proof| expected.is_none_or(|fence| fence == proof.fence));
+        Ok(proof.map_or(OwnedGrant::NotHeld(seen.slot), OwnedGrant::Held))
     }
 }
 
@@ -93,10 +92,11 @@ pub(super) async fn nothing_to_release(
     context.mark_as_done(marker).await?;
     let key = context.lock_key();
     let inspect = ClientRequest::Stale(Query::Inspect { key: key.clone() });
-    let holder = match context.query_node(inspect).await? {
-        Reply::Lock { view, .. } => view.holders.into_iter().next(),
-        reply => return Err(reply_to_problem(reply)),
-    };
+    let holder = read!(context, inspect, Lock)?
+        .value
+        .holders
+        .into_iter()
+        .next();
     let body = ReleasedBody::of(&key, Fence::default(), true, 0);
     let warnings = vec![
         holder

@@ -1,15 +1,14 @@
 //! Checks whether a grant holds, and signs a receipt if its holder asks for one.
 
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::handlers::locks::owner::OwnedGrant;
 use crate::request::params::requests;
-use crate::response::json_document::{ModeBody, documents, json_ok_at_slot, utf8_lossy};
+use crate::response::json_document::{ModeBody, documents, utf8_lossy};
 use crate::response::problem::{HandlerResult, Problem};
-use crate::response::receipt::ReceiptSigner;
 use std::borrow::Cow;
 use tenure_core::base::ids::Fence;
 use tenure_core::node::input::{self, ClientRequest, Query};
-use tenure_core::node::output::Reply;
 use tenure_core::query::{HolderView, Verdict};
 
 requests! {
@@ -67,19 +66,19 @@ pub(crate) async fn verify_grant(context: Context, mut fields: Box<VerifyParams>
         token: token.map(|token| token.token),
         session: fields.session.map(|presented| presented.session),
     }));
-    match context.query_node(request).await? {
-        Reply::Verdict { verdict, slot, .. } => {
-            let held = verdict.held.as_ref().filter(|_| signs);
-            let (config, keyring) = (context.config(), context.state().keyring.current());
-            let sign = |(held, signer): (_, &ReceiptSigner)| {
-                let zone = (config.shared(), context.zone());
-                signer.issue_receipt(zone, (&verdict, held), bound.as_ref())
-            };
-            let receipt = held.zip(keyring.receipt_signer()).map(sign);
-            Ok(json_ok_at_slot(slot, &VerifiedBody::of(&verdict, receipt)))
-        }
-        reply => Err(reply_to_problem(reply)),
-    }
+    let seen = read!(context, request, Verdict)?;
+    let verdict = &seen.value.verdict;
+    let config = context.config();
+    let keyring = context.state().keyring.current();
+    let receipt = match (&verdict.held, keyring.receipt_signer()) {
+        (Some(held), Some(signer)) if signs => Some(signer.issue_receipt(
+            (config.shared(), context.zone()),
+            (verdict, held),
+            bound.as_ref(),
+        )),
+        _ => None,
+    };
+    Ok(seen.respond(&VerifiedBody::of(verdict, receipt)))
 }
 
 /// The fence on which the token, the field and `If-Match` agree.

@@ -1,6 +1,7 @@
 use super::*;
 use tenure_core::base::ids::Slot;
-use tenure_core::query::SessionPage;
+use tenure_core::node::output::{LogPoint, QueryResult};
+use tenure_core::query::RowPage;
 
 #[test]
 fn only_pages_that_were_not_taken_congest_the_gateway() {
@@ -14,8 +15,17 @@ fn only_pages_that_were_not_taken_congest_the_gateway() {
         mail.is_congested()
     };
     let (sessions, more, slot) = (Vec::new(), false, Slot::default());
-    let page = SessionPage { sessions, more };
-    let page = Reply::Sessions { page, slot };
+    let page = RowPage {
+        rows: sessions,
+        more,
+    };
+    let page = Reply::Read(
+        LogPoint {
+            slot,
+            ..LogPoint::default()
+        },
+        QueryResult::Sessions(page),
+    );
     for _ in 0..PAGES_MAX {
         assert!(!is_congested_by(&page) && !is_congested_by(&Reply::Resumed));
     }

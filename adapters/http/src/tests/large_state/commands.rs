@@ -15,7 +15,7 @@ use tenure_core::config::{Access, Change};
 use tenure_core::machine::OldTokenCount;
 use tenure_core::node::NodeLimits;
 use tenure_core::node::input::{ClientRequest, Proof, Query, Request, Verify, Watch, WatchTarget};
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{QueryResult, Reply, SessionHoldings};
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{
     Acquire, Cause, Force, Kill, Lifetime, Mode, RetryIdentity, Write,
@@ -209,11 +209,14 @@ const fn has_failed(reply: &Reply) -> bool {
                 answer: Answer::Refused(_),
                 ..
             }
-            | Reply::Limits { page: Err(_), .. }
-            | Reply::SessionContents {
-                contents: Err(_),
-                ..
-            }
+            | Reply::Read(_, QueryResult::Limits(Err(_)))
+            | Reply::Read(
+                _,
+                QueryResult::SessionContents(SessionHoldings {
+                    contents: Err(_),
+                    ..
+                })
+            )
     )
 }
 
@@ -679,8 +682,8 @@ impl Sender<'_> {
         rig.fill(1, |_| ClientRequest::Cancel { ticket: first });
         for reply in rig.replies_to(&[of_one, of_many, of_queue].concat()) {
             let has_news = match &reply {
-                Reply::Events { page, .. } => page.transitions.len() == 1,
-                Reply::Position { place: cursor, .. } => {
+                Reply::Read(_, QueryResult::Events(page)) => page.transitions.len() == 1,
+                Reply::Read(_, QueryResult::Position(cursor)) => {
                     cursor.as_ref().is_some_and(|it| it.position < position)
                 }
                 _ => false,

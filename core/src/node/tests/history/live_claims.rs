@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::base::ids::TicketId;
+use crate::node::output::QueryResult;
 use crate::protocol::key::encode_path_prefix;
 use crate::protocol::lock_set::Part;
 use crate::query::GrantPage;
@@ -98,7 +99,7 @@ fn pages_that_are_read_in_slices_have_each_grant_once() {
         let tag = world.submit(1, RetryIdentity::None, ClientRequest::Stale(query));
         assert_eq!(world.reply(tag), None, "it takes several rounds");
         world.run(A_WHILE);
-        let Some(Reply::History(access)) = world.reply(tag) else {
+        let Some(Reply::Read(_, QueryResult::History(access))) = world.reply(tag) else {
             panic!("no answer");
         };
         found.extend(access.live.grants.claims().keys());
@@ -128,7 +129,7 @@ fn pages_that_are_read_in_slices_have_each_wait_of_the_selected_locks_once() {
         );
         assert_eq!(world.reply(tag), None, "it takes several rounds");
         world.run(MS * 500);
-        let Some(Reply::History(access)) = world.reply(tag) else {
+        let Some(Reply::Read(_, QueryResult::History(access))) = world.reply(tag) else {
             panic!("no answer");
         };
         found.extend(access.live.waits.claims().keys());
@@ -151,7 +152,7 @@ fn the_records_up_to_the_slot_of_an_answer_leave_before_it() {
     let [
         Output::History(batch),
         Output::Reply {
-            reply: Reply::History(access),
+            reply: Reply::Read(_, QueryResult::History(access)),
             ..
         },
     ] = &out[..]

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::base::limits::{ANSWER_MS, OFFER_MS, REQUEST_FRESHNESS};
+use crate::node::output::QueryResult;
 use crate::node::tests::snapshots::{acquire_locks, cluster_without_log_cache, install_count};
 
 const ANSWER: Duration = Duration::from_millis(ANSWER_MS);
@@ -132,9 +133,7 @@ fn a_polling_client_that_has_missed_its_offer_is_told_to_repeat_its_claim() {
         let tag = world.submit(3, RetryIdentity::None, query);
         world.run(MS);
         match world.reply(tag) {
-            Some(Reply::Position {
-                place: Some(place), ..
-            }) => place.position,
+            Some(Reply::Read(_, QueryResult::Position(Some(place)))) => place.position,
             other => panic!("{other:?}"),
         }
     };

@@ -3,6 +3,7 @@
 use super::*;
 use crate::base::limits::POSITION_RETENTION;
 use crate::node::input::Admin;
+use crate::node::output::{QueryResult, SessionHoldings};
 use crate::query::SessionContents;
 
 /// A claim without a timeout.
@@ -81,10 +82,13 @@ fn session_contents(world: &mut World, session: SessionId) -> SessionContents {
     let tag = world.submit(1, RetryIdentity::None, request);
     world.run(MS * 300);
     match world.reply(tag) {
-        Some(Reply::SessionContents {
-            contents: Ok(contents),
-            ..
-        }) => contents.clone(),
+        Some(Reply::Read(
+            _,
+            QueryResult::SessionContents(SessionHoldings {
+                contents: Ok(contents),
+                ..
+            }),
+        )) => contents.clone(),
         other => panic!("no session: {other:?}"),
     }
 }

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::base::ids::{RequestId, RequestSeq};
+use crate::node::output::QueryResult;
 use crate::query::Order;
 use core::mem::discriminant;
 
@@ -42,7 +43,7 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
     world.run(MS * 500);
     let replies = tags.iter().filter_map(|tag| world.reply(*tag));
     let replies: Vec<&Reply> = replies.collect();
-    let is_none = |reply: &&Reply| matches!(reply, Reply::Position { place: None, .. });
+    let is_none = |reply: &&Reply| matches!(reply, Reply::Read(_, QueryResult::Position(None)));
     assert!(
         !replies.is_empty() && replies.iter().all(is_none),
         "{replies:?}"
@@ -52,7 +53,10 @@ fn a_user_learns_nothing_of_a_claim_that_comes_after_the_query() {
         "",
         ClientRequest::Stale(Query::Position { ticket }),
     );
-    assert!(matches!(known, Reply::Position { place: Some(_), .. }));
+    assert!(matches!(
+        known,
+        Reply::Read(_, QueryResult::Position(Some(_)))
+    ));
 }
 
 fn refusal(reply: Reply) -> Refusal {
@@ -194,7 +198,7 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
                 is_stale,
             },
         ) {
-            Reply::DryRun { outcome, .. } => outcome,
+            Reply::Read(_, QueryResult::DryRun(outcome)) => outcome,
             other => panic!("{other:?}"),
         }
     };
@@ -301,7 +305,7 @@ fn listed_behind_hidden(world: &mut World) -> usize {
         ..Listing::default()
     };
     match request_as(world, "read", ClientRequest::Read(Query::List(listing))) {
-        Reply::Locks { page, .. } => page.locks.len(),
+        Reply::Read(_, QueryResult::Locks(page)) => page.locks.len(),
         other => panic!("{other:?}"),
     }
 }

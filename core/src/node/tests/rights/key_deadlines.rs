@@ -3,11 +3,15 @@
 use super::signed_keys::{last_failure, set_clock};
 use super::*;
 use crate::config::Unauthenticated;
+use crate::node::output::QueryResult;
 
 const YEAR_SECS: u32 = 365 * 86_400;
 
 fn is_accepted(world: &mut World, user: &str) -> bool {
-    matches!(request_as(world, user, ClientRequest::Me), Reply::Me { .. })
+    matches!(
+        request_as(world, user, ClientRequest::Me),
+        Reply::Read(_, QueryResult::Me(_))
+    )
 }
 
 #[test]

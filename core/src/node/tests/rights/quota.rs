@@ -3,6 +3,7 @@
 use super::guessed_ids::session_with;
 use super::*;
 use crate::base::ids::{RequestId, RequestSeq};
+use crate::node::output::{CurrentUser, QueryResult};
 use alloc::string::ToString;
 use core::num::NonZeroU32;
 
@@ -173,7 +174,7 @@ fn a_service_has_its_rights_and_each_of_its_users_a_quota() {
     assert_eq!(no.user, "lock+bob");
     let me = request_on_behalf(&mut world, "bob", "lock", ClientRequest::Me);
     assert!(
-        matches!(me, Reply::Me { user, rights, .. } if user == "lock+bob" && rights.len() == 1)
+        matches!(me, Reply::Read(_, QueryResult::Me(CurrentUser { user, rights })) if user == "lock+bob" && rights.len() == 1)
     );
     for (other, user) in [("bob", ""), ("", "lock"), ("a+b", "lock")] {
         let refused = failure(request_on_behalf(
@@ -239,7 +240,7 @@ fn a_user_of_a_service_sees_waits_and_cancels_by_its_own_rights() {
         }))
     };
     let count = |reply| match reply {
-        Reply::Locks { page, .. } => page.locks.len(),
+        Reply::Read(_, QueryResult::Locks(page)) => page.locks.len(),
         other => panic!("{other:?}"),
     };
     assert_eq!(count(request_as(&mut world, "lock", list())), 2);

@@ -4,6 +4,7 @@ use super::guessed_ids::{claim_in_session, session_with};
 use super::*;
 use crate::base::ids::{RequestId, RequestSeq, SessionId};
 use crate::config::Unauthenticated;
+use crate::node::output::QueryResult;
 use crate::protocol::pool::Pool;
 use crate::protocol::selector::Selector;
 use alloc::format;
@@ -404,7 +405,7 @@ fn an_api_key_ends_with_its_authority_also_for_waiters() {
         let [with_old, with_new] = me(&mut world);
         assert_eq!(world.reply(barred) != Some(&refused), is_good);
         assert_eq!(with_old != refused, is_good);
-        assert!(matches!(with_new, Reply::Me { .. }));
+        assert!(matches!(with_new, Reply::Read(_, QueryResult::Me(_))));
     }
     assert!(matches!(world.answer(stays), Answer::Queued { .. }));
 }

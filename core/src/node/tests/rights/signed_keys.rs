@@ -5,6 +5,7 @@ use super::*;
 use crate::base::time::TimeOfDay;
 use crate::config::{Identity, Rights, TrustRule, TrustRuleId, Unauthenticated};
 use crate::node::SecondKeyRole;
+use crate::node::output::QueryResult;
 
 const START: TimeOfDay = TimeOfDay::from_millis(1_800_000_000_000);
 const TOKEN_KEY: [u8; 32] = [7; 32];
@@ -70,7 +71,7 @@ fn failure_of(world: &mut World, identity: Identity, request: ClientRequest) -> 
 
 fn is_accepted(world: &mut World, key: impl AsRef<[u8]>) -> bool {
     let tag = submit_as(world, Identity::of_api_key(key), ClientRequest::Me);
-    matches!(world.reply(tag), Some(Reply::Me { .. }))
+    matches!(world.reply(tag), Some(Reply::Read(_, QueryResult::Me(_))))
 }
 
 #[test]

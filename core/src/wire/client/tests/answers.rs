@@ -6,7 +6,9 @@ use super::views::*;
 use super::*;
 use crate::base::ids::{Slot, Version};
 use crate::base::time::ClusterTime;
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{
+    CurrentUser, Failure, LogPoint, QueryResult, Reply, ServerList, SessionHoldings, Verification,
+};
 use crate::protocol::answer::{Answer, Grant, Refusal, Table};
 use crate::query::{DetailedEventPage, DryRun, EventPage, Page, SessionContents, Verdict};
 use crate::wire::codes;
@@ -77,39 +79,39 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
         ("kept_alive_revoked", "keep_alive", decided(Answer::KeptAlive { session, ttl_ms: 10_000, taken: vec![taken_grant(fence, 0), taken_grant(fence.next(), 8_000)] }, None)),
         ("written", "write", decided(Answer::Written { version: Version::new(4097) }, None)),
         ("passed", "pass", decided(Answer::Passed { gate: fence }, None)),
-        ("lock_gated", "query", Reply::Lock { view: gated_lock(), slot, stamp }),
+        ("lock_gated", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(gated_lock()))),
         ("forced", "force_unlock", decided(Answer::Forced { fence, holder: Bytes::from_static(b"alice"), remaining_ms: Some(8_000), hard: true }, None)),
         ("revoked", "revoke", decided(Answer::Forced { fence, holder: Bytes::from_static(b"alice"), remaining_ms: Some(8_000), hard: false }, None)),
         ("forced_static", "force_unlock", decided(Answer::Forced { fence, holder: Bytes::new(), remaining_ms: None, hard: true }, None)),
         ("session_closed", "close_session", decided(Answer::SessionClosed { session }, None)),
         ("killed", "kill_session", decided(Answer::Killed { session, identifier: Bytes::from_static(b"host-7"), remaining_ms: 8_000 }, None)),
-        ("lock", "query", Reply::Lock { view: lock(), slot, stamp }),
-        ("lock_entered", "query", Reply::Lock { view: reentered_lock(), slot, stamp }),
-        ("lock_with_others", "query", Reply::Lock { view: multi_key_lock(), slot, stamp }),
-        ("lock_wanted_back", "query", Reply::Lock { view: revoked_lock(), slot, stamp }),
-        ("lock_urgent", "query", Reply::Lock { view: lock_with_priority(), slot, stamp }),
-        ("lock_written", "query", Reply::Lock { view: lock_with_metadata(), slot, stamp }),
-        ("lock_lost", "query", Reply::Lock { view: lost_lock(), slot, stamp }),
-        ("locks", "list", Reply::Locks { page: Page { locks: vec![free_lock(), lock()], more: true }, slot, stamp }),
-        ("no_locks", "list", Reply::Locks { page: Page { locks: vec![], more: false }, slot, stamp }),
-        ("place", "place", Reply::Position { place: Some(position_view()), slot, stamp }),
-        ("explained_get", "explain_stale", Reply::DryRun { outcome: DryRun::Get(two_keys()), slot, stamp }),
-        ("explained_wait", "explain", Reply::DryRun { outcome: DryRun::Wait { position: 3, by: blockers() }, slot, stamp }),
-        ("explained_do", "explain", Reply::DryRun { outcome: DryRun::Do { ends: blockers() }, slot, stamp }),
-        ("explained_do_no_harm", "explain", Reply::DryRun { outcome: DryRun::Do { ends: vec![] }, slot, stamp }),
-        ("explained_fail", "explain", Reply::DryRun { outcome: DryRun::Fail(Refusal::Held { by: blockers() }), slot, stamp }),
-        ("place_of_nobody", "place_stale", Reply::Position { place: None, slot, stamp }),
-        ("past", "history", Reply::Events { page: DetailedEventPage::new(event_page(), vec![]), slot, stamp }),
-        ("past_of_nothing", "watch", Reply::Events { page: DetailedEventPage::new(EventPage { transitions: vec![], is_cut: false, ..event_page() }, vec![]), slot, stamp }),
-        ("belongings", "belongings", Reply::SessionContents { contents: Ok(session_contents(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])], slot }),
-        ("belongings_none", "belongings", Reply::SessionContents { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..session_contents(vec![]) }), tokens: vec![], slot }),
-        ("servers", "servers", Reply::Servers { nodes, leader: Some(NodeId::new(2)), applied: slot, digest: 0xfeed }),
-        ("lock_stale", "query_stale", Reply::Lock { view: lock(), slot, stamp }),
-        ("locks_stale", "list_stale", Reply::Locks { page: Page { locks: vec![lock()], more: true }, slot, stamp }),
-        ("verified", "verify_proof", Reply::Verdict { lock_delay_ms: 0, verdict: held(), slot, stamp }),
-        ("verified_other", "verify", Reply::Verdict { lock_delay_ms: 0, verdict: Verdict { held: None, ..held() }, slot, stamp }),
-        ("verified_none", "verify", Reply::Verdict { lock_delay_ms: 0, verdict: Verdict { held: None, highest: None, ..held() }, slot, stamp }),
-        ("verified_stale", "verify_stale", Reply::Verdict { lock_delay_ms: 0, verdict: held(), slot, stamp }),
+        ("lock", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock()))),
+        ("lock_entered", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(reentered_lock()))),
+        ("lock_with_others", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(multi_key_lock()))),
+        ("lock_wanted_back", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(revoked_lock()))),
+        ("lock_urgent", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock_with_priority()))),
+        ("lock_written", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock_with_metadata()))),
+        ("lock_lost", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lost_lock()))),
+        ("locks", "list", Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(Page { locks: vec![free_lock(), lock()], more: true }))),
+        ("no_locks", "list", Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(Page { locks: vec![], more: false }))),
+        ("place", "place", Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(Some(position_view())))),
+        ("explained_get", "explain_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Get(two_keys())))),
+        ("explained_wait", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Wait { position: 3, by: blockers() }))),
+        ("explained_do", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Do { ends: blockers() }))),
+        ("explained_do_no_harm", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Do { ends: vec![] }))),
+        ("explained_fail", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Fail(Refusal::Held { by: blockers() })))),
+        ("place_of_nobody", "place_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(None))),
+        ("past", "history", Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(DetailedEventPage::new(event_page(), vec![])))),
+        ("past_of_nothing", "watch", Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(DetailedEventPage::new(EventPage { transitions: vec![], is_cut: false, ..event_page() }, vec![])))),
+        ("belongings", "belongings", Reply::Read(LogPoint { slot, ..LogPoint::default() }, QueryResult::SessionContents(SessionHoldings { contents: Ok(session_contents(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])] }))),
+        ("belongings_none", "belongings", Reply::Read(LogPoint { slot, ..LogPoint::default() }, QueryResult::SessionContents(SessionHoldings { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..session_contents(vec![]) }), tokens: vec![] }))),
+        ("servers", "servers", Reply::Read(LogPoint { slot: slot, ..LogPoint::default() }, QueryResult::Servers(ServerList { nodes, leader: Some(NodeId::new(2)), digest: 0xfeed }))),
+        ("lock_stale", "query_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock()))),
+        ("locks_stale", "list_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(Page { locks: vec![lock()], more: true }))),
+        ("verified", "verify_proof", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: held() }))),
+        ("verified_other", "verify", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: Verdict { held: None, ..held() } }))),
+        ("verified_none", "verify", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: Verdict { held: None, highest: None, ..held() } }))),
+        ("verified_stale", "verify_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: held() }))),
     ]
 }
 
@@ -129,7 +131,7 @@ fn refusals() -> Vec<(&'static str, &'static str, Reply)> {
         ("not_leased", "renew", refused(Refusal::NotLeased)),
         ("no_such_ticket", "cancel", refused(Refusal::NoSuchTicket)),
         ("session_gone", "keep_alive", refused(Refusal::SessionGone)),
-        ("belongings_gone", "belongings", Reply::SessionContents { contents: Err(Refusal::SessionGone), tokens: vec![], slot: Slot::new(99) }),
+        ("belongings_gone", "belongings", Reply::Read(LogPoint { slot: Slot::new(99), ..LogPoint::default() }, QueryResult::SessionContents(SessionHoldings { contents: Err(Refusal::SessionGone), tokens: vec![] }))),
         ("session_killed", "keep_alive", refused(Refusal::SessionKilled)),
         ("no_such_session", "kill_session", refused(Refusal::NoSuchSession)),
         ("identifier_in_use", "open_session", refused(Refusal::IdentifierInUse)),
@@ -247,11 +249,13 @@ fn server_rows(nodes: &[NodeId], leader: Option<NodeId>) -> Vec<ServerRow> {
 
 /// What a client that resumes its session receives.
 fn expected_on_resume(reply: Reply) -> ServerMessage {
-    let Reply::SessionContents {
-        contents: Ok(contents),
-        tokens,
-        slot,
-    } = reply
+    let Reply::Read(
+        LogPoint { slot, .. },
+        QueryResult::SessionContents(SessionHoldings {
+            contents: Ok(contents),
+            tokens,
+        }),
+    ) = reply
     else {
         panic!("{reply:?}");
     };
@@ -282,54 +286,64 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
             slot,
         },
         Reply::Resumed => ServerMessage::Resumed { session: SESSION },
-        Reply::SessionContents { .. } => expected_on_resume(reply),
-        Reply::Config { .. }
-        | Reply::Snapshot { .. }
-        | Reply::Extract(_)
-        | Reply::WaiterNames(_)
-        | Reply::RequestState { .. }
-        | Reply::Sessions { .. }
-        | Reply::Waiting { .. } => {
+        Reply::Read(_, QueryResult::SessionContents(_)) => expected_on_resume(reply),
+        Reply::Read(_, QueryResult::Config(_))
+        | Reply::Read(_, QueryResult::Snapshot(_))
+        | Reply::Read(_, QueryResult::Extract(_))
+        | Reply::Read(_, QueryResult::WaiterNames(_))
+        | Reply::Read(_, QueryResult::RequestState(_))
+        | Reply::Read(_, QueryResult::Sessions(_))
+        | Reply::Read(_, QueryResult::Waiting(_)) => {
             panic!("only HTTP asks for it")
         }
-        Reply::Lock { view, slot, stamp } => ServerMessage::Lock(at(slot, stamp), view),
-        Reply::Verdict {
-            verdict,
-            slot,
-            stamp,
-            ..
-        } => ServerMessage::Verdict(at(slot, stamp), verdict),
-        Reply::Locks { page, slot, stamp } => ServerMessage::Locks(at(slot, stamp), page),
-        Reply::Limits { page, slot, stamp } => {
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(view)) => {
+            ServerMessage::Lock(at(slot, stamp), view)
+        }
+        Reply::Read(
+            LogPoint { slot, stamp },
+            QueryResult::Verdict(Verification { verdict, .. }),
+        ) => ServerMessage::Verdict(at(slot, stamp), verdict),
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(page)) => {
+            ServerMessage::Locks(at(slot, stamp), page)
+        }
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::Limits(page)) => {
             ServerMessage::Limits(at(slot, stamp), page.unwrap())
         }
-        Reply::Items { page, slot, stamp } => ServerMessage::Items(at(slot, stamp), page),
-        Reply::Queues { page, slot, stamp } => ServerMessage::Queues(at(slot, stamp), page),
-        Reply::Position {
-            place: position_view,
-            slot,
-            stamp,
-        } => ServerMessage::Position(at(slot, stamp), position_view),
-        Reply::DryRun {
-            outcome,
-            slot,
-            stamp,
-        } => ServerMessage::Explained(at(slot, stamp), explained(outcome, slot)),
-        Reply::Events { page, slot, stamp } => ServerMessage::Events { page, slot, stamp },
-        Reply::Servers {
-            nodes,
-            leader,
-            applied,
-            digest,
-        } => ServerMessage::Servers {
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::Items(page)) => {
+            ServerMessage::Items(at(slot, stamp), page)
+        }
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::Queues(page)) => {
+            ServerMessage::Queues(at(slot, stamp), page)
+        }
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(position_view)) => {
+            ServerMessage::Position(at(slot, stamp), position_view)
+        }
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(outcome)) => {
+            ServerMessage::Explained(at(slot, stamp), explained(outcome, slot))
+        }
+        Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(page)) => {
+            ServerMessage::Events { page, slot, stamp }
+        }
+        Reply::Read(
+            LogPoint { slot: applied, .. },
+            QueryResult::Servers(ServerList {
+                nodes,
+                leader,
+                digest,
+            }),
+        ) => ServerMessage::Servers {
             servers: server_rows(&nodes, leader),
             by: NodeId::new(1),
             applied,
             digest,
         },
-        Reply::OwnedGrant { proof, slot } => ServerMessage::OwnedGrant { proof, slot },
-        Reply::Me { user, slot, .. } => ServerMessage::Authenticated { user, slot },
-        Reply::History(_) => panic!("only HTTP asks for the history"),
+        Reply::Read(LogPoint { slot, .. }, QueryResult::OwnedGrant(proof)) => {
+            ServerMessage::OwnedGrant { proof, slot }
+        }
+        Reply::Read(LogPoint { slot, .. }, QueryResult::Me(CurrentUser { user, .. })) => {
+            ServerMessage::Authenticated { user, slot }
+        }
+        Reply::Read(_, QueryResult::History(_)) => panic!("only HTTP asks for the history"),
         Reply::Failed(_) => panic!("a failure is a refusal"),
     }
 }
@@ -367,11 +381,13 @@ fn every_refusal_is_heard_with_its_code_and_its_reason() {
                 slot,
                 ..
             }
-            | Reply::SessionContents {
-                contents: Err(refusal),
-                slot,
-                ..
-            } => (
+            | Reply::Read(
+                LogPoint { slot, .. },
+                QueryResult::SessionContents(SessionHoldings {
+                    contents: Err(refusal),
+                    ..
+                }),
+            ) => (
                 codes::of_refusal(refusal),
                 format!("{refusal}"),
                 Some(*slot),

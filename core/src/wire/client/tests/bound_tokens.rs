@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::Slot;
 use crate::base::token::{PrivateKey, SignedAction};
-use crate::node::output::Reply;
+use crate::node::output::{LogPoint, QueryResult, Reply, SessionHoldings};
 use crate::protocol::answer::{Answer, Grant};
 use crate::wire::codes;
 
@@ -80,11 +80,16 @@ fn a_client_that_resumes_with_a_key_gets_bound_tokens_again() {
         after,
     });
     let incoming = send_and_decode(&mut server, Some(key()), RetryIdentity::None, &query);
-    let reply = Reply::SessionContents {
-        contents: Ok(views::session_contents(vec![answers::grant()])),
-        tokens: vec![PLAIN],
-        slot: Slot::new(3),
-    };
+    let reply = Reply::Read(
+        LogPoint {
+            slot: Slot::new(3),
+            ..LogPoint::default()
+        },
+        QueryResult::SessionContents(SessionHoldings {
+            contents: Ok(views::session_contents(vec![answers::grant()])),
+            tokens: vec![PLAIN],
+        }),
+    );
     let mut out = BytesMut::new();
     assert!(server.write_reply(&config(), incoming.number, &reply, &mut out));
     let ServerMessage::SessionContents { tokens, .. } = messages(&mut out).remove(0).message else {

@@ -5,7 +5,7 @@ use super::views::blockers;
 use super::*;
 use crate::base::ids::{ItemId, Slot};
 use crate::base::time::ClusterTime;
-use crate::node::output::Reply;
+use crate::node::output::{LogPoint, QueryResult, Reply};
 use crate::protocol::answer::{Answer, Grant};
 use crate::query::{
     ChannelOrder, Group, ItemFailure, ItemQuery, ItemState, ItemView, LimitQuery, LimitView, Order,
@@ -50,12 +50,12 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
         ("retry_item", ClientRequest::RetryItem { queue: queue.clone(), item }, decided(Answer::ItemRetried { item })),
         ("drop_failed_item", ClientRequest::drop_item_in(Some(ItemState::Failed))(queue.clone(), item), decided(Answer::ItemDropped { item })),
         ("drop_item", ClientRequest::DropItem { queue: queue.clone(), item }, decided(Answer::ItemDropped { item })),
-        ("limits", ClientRequest::Read(Query::Limits(LimitQuery { name: Some(name), pairs: Some(pairs), paging: paging.clone() })), Reply::Limits { page: Ok(page(vec![limit, unbounded])), slot, stamp }),
-        ("all_limits", ClientRequest::Read(Query::Limits(LimitQuery::default())), Reply::Limits { page: Ok(page(vec![])), slot, stamp }),
-        ("items", ClientRequest::Read(Query::Items(ItemQuery { queue: queue.clone(), state: Some(ItemState::Failed), paging: paging.clone() })), Reply::Items { page: page(vec![view, failed]), slot, stamp }),
-        ("queues", ClientRequest::Read(Query::Queues(paging)), Reply::Queues { page: page(vec![depth]), slot, stamp }),
+        ("limits", ClientRequest::Read(Query::Limits(LimitQuery { name: Some(name), pairs: Some(pairs), paging: paging.clone() })), Reply::Read(LogPoint { slot, stamp }, QueryResult::Limits(Ok(page(vec![limit, unbounded]))))),
+        ("all_limits", ClientRequest::Read(Query::Limits(LimitQuery::default())), Reply::Read(LogPoint { slot, stamp }, QueryResult::Limits(Ok(page(vec![]))))),
+        ("items", ClientRequest::Read(Query::Items(ItemQuery { queue: queue.clone(), state: Some(ItemState::Failed), paging: paging.clone() })), Reply::Read(LogPoint { slot, stamp }, QueryResult::Items(page(vec![view, failed])))),
+        ("queues", ClientRequest::Read(Query::Queues(paging)), Reply::Read(LogPoint { slot, stamp }, QueryResult::Queues(page(vec![depth])))),
         ("fail_with_cause", ClientRequest::fail_attempt(proof, Some(-9), "no disk".into()), decided(Answer::AttemptFailed { item, retry_ms: None })),
-        ("items_with_cause", ClientRequest::Read(Query::Items(ItemQuery { queue, state: None, paging: Paging::default() })), Reply::Items { page: page(vec![with_cause]), slot, stamp }),
+        ("items_with_cause", ClientRequest::Read(Query::Items(ItemQuery { queue, state: None, paging: Paging::default() })), Reply::Read(LogPoint { slot, stamp }, QueryResult::Items(page(vec![with_cause])))),
         ("claim_with_value", ClientRequest::Acquire(campaign), Reply::Decided { answer: Answer::Granted(grant()), token: Some(Token([5; 32])), item: None, slot, unheard: None }),
     ]
 }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::base::ids::Slot;
 use crate::base::token::ApiKey;
-use crate::node::output::{Failure, Reply};
+use crate::node::output::{Failure, LogPoint, QueryResult, Reply, ServerList};
 
 /// What a client with an API key knows after the node has answered `AUTHENTICATE` and a ping.
 fn after_login(client: ClientConnection, reply: &Reply) -> ClientConnection {
@@ -23,12 +23,17 @@ fn after_login(client: ClientConnection, reply: &Reply) -> ClientConnection {
 #[test]
 fn only_a_user_that_asks_is_told_the_members_and_only_once() {
     let asking = || ClientConnection::default().with_member_lists();
-    let served = Reply::Servers {
-        nodes: Vec::new(),
-        leader: None,
-        applied: Slot::default(),
-        digest: 0,
-    };
+    let served = Reply::Read(
+        LogPoint {
+            slot: Slot::default(),
+            ..LogPoint::default()
+        },
+        QueryResult::Servers(ServerList {
+            nodes: Vec::new(),
+            leader: None,
+            digest: 0,
+        }),
+    );
     let mut user = after_login(asking(), &served);
     let list = user.take_member_list().unwrap();
     assert_eq!(list.native, ["127.0.0.1:7601", "127.0.0.2:7601"]);

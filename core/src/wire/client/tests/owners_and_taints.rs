@@ -7,7 +7,7 @@ use super::views::{lock, position_view};
 use super::*;
 use crate::base::ids::{Slot, Version};
 use crate::base::time::ClusterTime;
-use crate::node::output::Reply;
+use crate::node::output::{LogPoint, QueryResult, Reply};
 use crate::protocol::answer::Answer;
 use crate::query::{Group, LimitQuery, LimitView, LockView, PositionView, RowPage, TaintedPrefix};
 
@@ -40,15 +40,15 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let place = PositionView { taints: tags("freeze"), ..position_view() };
     vec![
         ("owned", ClientRequest::Acquire(Acquire { owner: Some("qa".into()), ..Acquire::of(owned, Lifetime::Static) }), granted()),
-        ("find_owned", find(), Reply::OwnedGrant { proof: Some(proof.clone()), slot }),
-        ("find_none", find(), Reply::OwnedGrant { proof: None, slot }),
+        ("find_owned", find(), Reply::Read(LogPoint { slot, ..LogPoint::default() }, QueryResult::OwnedGrant(Some(proof.clone())))),
+        ("find_none", find(), Reply::Read(LogPoint { slot, ..LogPoint::default() }, QueryResult::OwnedGrant(None))),
         ("adopt", ClientRequest::Adopt { proof: proof.clone() }, granted()),
         ("at_least", ClientRequest::ReleaseAtLeast { proof, at_least_ms: 5000 }, decided(Answer::Released { fence, already: false, entered: 0 })),
         ("taint_prefix", ClientRequest::TaintPrefix { prefix: Key::for_path_prefix("deploy/").unwrap(), taints: tags("freeze") }, decided(Answer::Written { version: Version::new(7) })),
         ("set_rate", ClientRequest::SetRateLimit { name: "calls".into(), group, max: Some(9), period_ms: 60_000 }, decided(Answer::LimitSet { is_new: true })),
-        ("rates", ClientRequest::Read(Query::Limits(LimitQuery::default())), Reply::Limits { page: Ok(RowPage { rows: vec![rate], more: false }), slot, stamp }),
-        ("frozen", ClientRequest::Read(Query::Inspect { key }), Reply::Lock { view: booked_and_frozen_lock(), slot, stamp }),
-        ("held_back", ClientRequest::Read(Query::Position { ticket: place.ticket }), Reply::Position { place: Some(place), slot, stamp }),
+        ("rates", ClientRequest::Read(Query::Limits(LimitQuery::default())), Reply::Read(LogPoint { slot, stamp }, QueryResult::Limits(Ok(RowPage { rows: vec![rate], more: false })))),
+        ("frozen", ClientRequest::Read(Query::Inspect { key }), Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(booked_and_frozen_lock()))),
+        ("held_back", ClientRequest::Read(Query::Position { ticket: place.ticket }), Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(Some(place)))),
     ]
 }
 

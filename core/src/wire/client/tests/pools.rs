@@ -7,7 +7,7 @@ use super::views::lock;
 use super::*;
 use crate::base::ids::{Slot, TicketId, Version};
 use crate::base::time::ClusterTime;
-use crate::node::output::Reply;
+use crate::node::output::{LogPoint, QueryResult, Reply};
 use crate::protocol::answer::Answer;
 use crate::protocol::pool::Pool;
 use crate::protocol::tag_edit::TagEdit;
@@ -22,7 +22,7 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
     let decided = |answer, token| Reply::Decided { answer, token, item: None, slot, unheard: None };
     let granted = || decided(Answer::Granted(grant()), Some(Token([6; 32])));
     let edited = || decided(Answer::TagsEdited { version: Version::new(7), old: tags("a"), new: tags("b") }, None);
-    let page = || Reply::Locks { page: Page { locks: vec![lock()], more: false }, slot, stamp: ClusterTime::from_nanos(1 << 40) };
+    let page = || Reply::Read(LogPoint { slot, stamp: ClusterTime::from_nanos(1 << 40) }, QueryResult::Locks(Page { locks: vec![lock()], more: false }));
     let pool = LockSet::alike(["a", "b", "c"].map(path), Mode::Exclusive).unwrap();
     let claim = |owner| ClientRequest::Acquire(Acquire { any: Some(1), wait_ms: 9, count: Some(2), owner, ..Acquire::of(pool.clone(), Lifetime::Static) });
     let search = PoolSearch { labels: Selector::parse("kind=android").ok(), tolerates: tags("slow"), prefers_first: true, ..PoolSearch::default() };
@@ -38,7 +38,7 @@ fn samples() -> Vec<(&'static str, ClientRequest, Reply)> {
         ("pool", ClientRequest::Read(Query::Pool(search.into())), page()),
         ("skip", ClientRequest::SkipWait { ticket, newer: Fence::new(17) }, decided(Answer::Cancelled { ticket }, None)),
         ("holder", ClientRequest::Read(Query::Holder { fence: Fence::new(17) }), page()),
-        ("claimant", ClientRequest::Read(Query::Events(history)), Reply::Events { page: events, slot, stamp: ClusterTime::from_nanos(1 << 40) }),
+        ("claimant", ClientRequest::Read(Query::Events(history)), Reply::Read(LogPoint { slot, stamp: ClusterTime::from_nanos(1 << 40) }, QueryResult::Events(events))),
     ]
 }
 

@@ -4,7 +4,9 @@ use super::*;
 use crate::base::ids::Slot;
 use crate::base::token::ApiKey;
 use crate::config::{KeyHash, Unauthenticated, Verb};
-use crate::node::output::{DeniedTarget, Failure, Forbidden, NotReady, Reply};
+use crate::node::output::{
+    CurrentUser, DeniedTarget, Failure, Forbidden, LogPoint, NotReady, QueryResult, Reply,
+};
 use crate::wire::codes;
 use core::time::Duration;
 use std::boxed::Box;
@@ -33,11 +35,16 @@ fn failed(failure: Failure) -> Reply {
 }
 
 fn replies() -> Vec<(&'static str, Reply)> {
-    let me = Reply::Me {
-        user: "ci".into(),
-        rights: Vec::new(),
-        slot: Slot::new(99),
-    };
+    let me = Reply::Read(
+        LogPoint {
+            slot: Slot::new(99),
+            ..LogPoint::default()
+        },
+        QueryResult::Me(CurrentUser {
+            user: "ci".into(),
+            rights: Vec::new(),
+        }),
+    );
     let ago = Duration::from_secs(3 * 86_400);
     let forbidden = Forbidden {
         user: "ci".into(),

@@ -2,7 +2,8 @@
 //! thread, and the statement of what the answer covers.
 
 use super::selection::{Selection, to_timestamp};
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::response::json_document::{add_header_if_stale, documents, json_ok_at_slot, utf8_lossy};
 use crate::response::problem::Problem;
 use crate::transport::body::Response;
@@ -14,7 +15,6 @@ use tenure_core::base::ids::ZoneId;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::config::Principal;
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::history_record::LogPoint;
 use tenure_core::query::{HistoryAccess, HistoryQuery, LiveClaimQuery, LiveClaims};
 use tenure_core::wire::codes;
@@ -120,13 +120,7 @@ impl HistoryReader {
     ) -> Result<Self, Problem> {
         let of = selection.scope.clone();
         let query = Query::History(Box::new(HistoryQuery { of, live }));
-        let access = match context
-            .query_node(query.into_request(selection.is_stale))
-            .await?
-        {
-            Reply::History(access) => access,
-            reply => return Err(reply_to_problem(reply)),
-        };
+        let access = read!(context, query.into_request(selection.is_stale), History)?.value;
         let awaits_upgrade =
             access.time.is_none() && context.state().config.stored_level() < Level::SENDER_TIME;
         let is_off = awaits_upgrade || !context.config().shared().retention().keeps_history();

@@ -1,7 +1,8 @@
 //! Which locks, claims and times a request to the history is about.
 
 use super::reader::format_time;
-use crate::context::{Context, reply_to_problem};
+use crate::context::Context;
+use crate::context::query_results::read;
 use crate::handlers::events::parse_lock_scope;
 use crate::handlers::limits::query_limits;
 use crate::request::typed_time::{TimeReader, TypedTime};
@@ -12,7 +13,6 @@ use std::time::Duration;
 use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
 use tenure_core::protocol::answer::Refusal;
 use tenure_core::protocol::key::{Key, KeyKind, check_limit_or_queue_name};
 use tenure_core::query::{ClaimFilter, LimitQuery, LimitView, Listing, Paging, Scope, Selector};
@@ -268,13 +268,8 @@ async fn find_pool(
     };
     let mut pool = Vec::new();
     loop {
-        let page = match context
-            .query_node(Query::List(listing.clone()).into_request(is_stale))
-            .await?
-        {
-            Reply::Locks { page, .. } => page,
-            reply => return Err(reply_to_problem(reply)),
-        };
+        let request = Query::List(listing.clone()).into_request(is_stale);
+        let page = read!(context, request, Locks)?.value;
         pool.extend(page.locks.into_iter().map(|it| it.key));
         let detail =
             "more than 10,000 locks have these labels: narrow them down, or use only `prefix`";

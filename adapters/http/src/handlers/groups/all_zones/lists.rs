@@ -12,7 +12,7 @@ use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use serde::Serialize;
 use tenure_core::base::hex::to_hex;
 use tenure_core::node::input::Query;
-use tenure_core::node::output::Reply;
+use tenure_core::node::output::{LogPoint, QueryResult, Reply};
 use tenure_core::protocol::key::Key;
 use tenure_core::query::{
     HeldBy, LimitQuery, LimitView, Listing, LockView, Paging, QueueView, RowPage,
@@ -110,7 +110,7 @@ impl ZoneList for Locks {
 
     fn rows(reply: Reply) -> Result<RowPage<LockView>, Problem> {
         match reply {
-            Reply::Locks { page, .. } => Ok(RowPage {
+            Reply::Read(_, QueryResult::Locks(page)) => Ok(RowPage {
                 rows: page.locks,
                 more: page.more,
             }),
@@ -144,7 +144,7 @@ impl ZoneList for Limits {
 
     fn rows(reply: Reply) -> Result<RowPage<LimitView>, Problem> {
         match reply {
-            Reply::Limits { page, slot, .. } => {
+            Reply::Read(LogPoint { slot, .. }, QueryResult::Limits(page)) => {
                 page.map_err(|it| Problem::from_refusal(it, None, slot))
             }
             reply => Err(reply_to_problem(reply)),
@@ -178,7 +178,7 @@ impl ZoneList for Queues {
 
     fn rows(reply: Reply) -> Result<RowPage<QueueView>, Problem> {
         match reply {
-            Reply::Queues { page, .. } => Ok(page),
+            Reply::Read(_, QueryResult::Queues(page)) => Ok(page),
             reply => Err(reply_to_problem(reply)),
         }
     }
