@@ -594,7 +594,8 @@ impl Client {
 
     fn flush_outgoing_bytes(&mut self) {
         if !self.outgoing.is_empty() {
-            let (link, bytes) = (self.link.id(), self.outgoing.split().freeze());
+            let link = self.link.id();
+            let bytes = self.outgoing.split().freeze();
             self.out.push(Output::Send { link, bytes });
         }
     }

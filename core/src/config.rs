@@ -29,6 +29,7 @@ mod retention;
 mod rights;
 mod shared;
 mod tunnel;
+mod validation;
 
 pub use capacity::ConfigBound;
 pub use change::{AppliedChange, Change, ChangeConflict, Invite, Refused};

@@ -139,8 +139,10 @@ impl Entry {
         let mut head = bytes
             .get(..HEADER_BYTES)
             .ok_or(EntryError::Truncated { len })?;
-        let (version, kind_byte) = (head.get_u8(), head.get_u8());
-        let (reserved, count) = (head.get_u16_le(), head.get_u32_le());
+        let version = head.get_u8();
+        let kind_byte = head.get_u8();
+        let reserved = head.get_u16_le();
+        let count = head.get_u32_le();
         let stamp = ClusterTime::from_nanos(head.get_u64_le());
         if version != VERSION {
             return Err(EntryError::Version { found: version });

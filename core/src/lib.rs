@@ -4,22 +4,30 @@
 //! changes to the same state and asks for the same outputs, on every machine. There is no clock in
 //! here, no thread, no file, no socket, and no randomness but the seed.
 //!
-//! Each module uses only modules that are listed before it.
+//! Three parts do the main work:
 //!
-//! | module          | contents                                               | knows nothing of      |
-//! |-----------------|--------------------------------------------------------|-----------------------|
-//! | [`base`]        | identifiers, time, limits, hashes, tokens, collections | all other modules     |
-//! | [`config`]      | the cluster's configuration, and its bootstrap         | consensus             |
-//! | [`entry`]       | the bytes of one log entry: kind, stamp, commands      | what a command means  |
-//! | [`replica`]     | Multi-Paxos over opaque entries                        | locks, sessions       |
-//! | [`protocol`]    | commands, answers, lock names, and their log encoding  | consensus, the state  |
-//! | [`machine`]     | the state and rules of locks, sessions and work queues | consensus, host time  |
-//! | [`query`]       | reads of the state                                     | consensus             |
-//! | [`node`]        | one server, which combines the modules above           | bytes, files, sockets |
-//! | [`wal`]         | the log's bytes: records, seals, segments, recovery    | files                 |
-//! | [`wire`]        | the protocols between servers and with clients         | sockets               |
-//! | [`groups`]      | what servers ask of other groups, and when             | sockets, files        |
-//! | [`client`]      | the client's side: session, retries, lease validity    | sockets               |
+//! | part | module | begin at |
+//! |---|---|---|
+//! | **Multi-Paxos** agrees on a sequence of opaque entries | [`replica`] | `replica.rs`, then `acceptor.rs`, `election.rs` and `leader.rs` |
+//! | **The log** stores the entries, and recovers them after a crash | [`wal`] | `wal.rs`, then `writer.rs` and `recovery.rs` |
+//! | **The lock machine** applies them to locks, sessions and work queues | [`machine`] | `Machine::apply`, then `execute.rs` and `lock/acquire.rs` |
+//!
+//! [`node`] combines consensus and the machine into one server, and asks its host to write the log.
+//!
+//! The other modules serve these:
+//!
+//! | module | contents |
+//! |---|---|
+//! | [`base`] | identifiers, time, limits, hashes, tokens, collections |
+//! | [`config`] | the cluster's configuration, and its bootstrap |
+//! | [`entry`] | the bytes of one log entry: kind, stamp, commands |
+//! | [`protocol`] | commands, answers, lock names, and their bytes in the log |
+//! | [`query`] | reads of the machine's state |
+//! | [`wire`] | the protocols between servers and with clients |
+//! | [`groups`] | what servers ask of other groups, and when |
+//! | [`client`] | the client's side: session, retries, lease validity |
+//!
+//! `docs/internals/architecture.md` shows which module may use which.
 #![no_std]
 #![deny(
     clippy::as_conversions,

@@ -200,8 +200,8 @@ pub enum StateScope {
 }
 
 impl StateScope {
-    /// The form of `node`, where `membership` names the voters. A server without a vote keeps
-    /// everything, also one that will become quorum-only. So the form follows from the voters in
+    /// The scope of `node`, where `membership` names the voters. A server without a vote keeps
+    /// everything, also one that will become quorum-only. So the scope follows from the voters in
     /// the superblock alone. A second source would have to agree with it through joins, promotions
     /// and restores.
     pub fn for_node(membership: &Membership, node: NodeId) -> Self {
@@ -348,15 +348,12 @@ impl Machine {
 
     /// Sets how much of the state to keep, before the first entry.
     #[must_use]
-    pub fn with_scope(self, form: StateScope) -> Self {
+    pub fn with_scope(self, scope: StateScope) -> Self {
         assert!(
             self.applied == Slot::new(0),
             "what was not kept from the beginning is not there later"
         );
-        Self {
-            scope: form,
-            ..self
-        }
+        Self { scope, ..self }
     }
 
     /// How much of the state the machine keeps.
@@ -493,7 +490,7 @@ impl Machine {
         }
         let of_record = self
             .earliest_due_record(None)
-            .map(|it| self.record_due_time(it));
+            .map(|record| self.record_due_time(record));
         let of_move = self.shared.directory().move_deadline().map(|(at, _)| at);
         let deadlines = [of_record, of_move, self.shared.frozen_until()];
         let earliest = deadlines.into_iter().flatten().min();

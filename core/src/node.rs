@@ -240,27 +240,28 @@ impl Node {
         seed: Seed,
         now: HostTime,
     ) -> Self {
-        let (boot, log_bytes, promised) = (recovered.boot, recovered.bytes, recovered.promised);
+        let boot = recovered.boot;
+        let log_bytes = recovered.bytes;
+        let promised = recovered.promised;
         let start_note = log_codec::encode_leader_start(origin.fence_floor, Level::LATEST);
-        let mut snapshots = Snapshots::new(None);
+        let snapshots = Snapshots::new(snapshot.as_ref().map(|restored| restored.id));
         let mut replica = Replica::boot(config.clone(), recovered, seed, start_note, now);
-        let form = StateScope::for_node(replica.config().membership(), config.me());
+        let scope = StateScope::for_node(replica.config().membership(), config.me());
         let mut machine = Machine::with_seed(seed).with_genesis(origin.genesis);
-        machine = machine.with_scope(form);
+        machine = machine.with_scope(scope);
         if let Some(restored) = snapshot {
-            snapshots = Snapshots::new(Some(restored.id));
-            let found = restored.announce_to(&mut replica);
+            machine = restored.announce_to(&mut replica);
             assert!(
-                found.scope() == form,
+                machine.scope() == scope,
                 "a server restores what its role in the epoch of its superblock keeps"
             );
-            machine = found;
             replica.on_applied(machine.stamp(), machine.last_leader_start());
             replica.end_epoch(machine.shared_config().membership());
-        } else if form == StateScope::Full {
+        } else if scope == StateScope::Full {
             machine.reserve_for_log(log_bytes);
         }
-        let (config, decided) = (replica.config().clone(), replica.decided());
+        let config = replica.config().clone();
+        let decided = replica.decided();
         assert!(
             decided >= config.membership().base(),
             "an epoch began here when all of the one before was durable (rule 29)"
@@ -316,9 +317,10 @@ impl Node {
     #[must_use]
     pub fn with_limits(mut self, limits: NodeLimits) -> Self {
         if self.replica.newest_snapshot().is_none() {
-            let (genesis, form) = (self.machine.shared_config().clone(), self.machine.scope());
+            let genesis = self.machine.shared_config().clone();
+            let scope = self.machine.scope();
             let machine = Machine::with_limits_and_seed(limits.machine, self.seed);
-            self.machine = machine.with_genesis(genesis).with_scope(form);
+            self.machine = machine.with_genesis(genesis).with_scope(scope);
         }
         self.replica.set_bounds(limits.window, limits.bounds);
         self.disk_reads = DiskReads::new(limits.budget, self.replica.decided(), self.now);
@@ -435,19 +437,8 @@ impl Node {
             Input::Peer {
                 from,
                 boot,
-                mut message,
-            } => {
-                if let Message::Ping { mark, digest, .. } = &message {
-                    self.readiness
-                        .on_ping(now, from, *mark, self.machine.shared_config());
-                    self.on_peer_digest(from, boot, *digest);
-                }
-                if let Message::Forward { proposals } = &mut message {
-                    self.refuse_new_work_if_disk_low(from, proposals);
-                }
-                self.replica
-                    .on_message(now, from, boot, message, &mut self.effects);
-            }
+                message,
+            } => self.on_peer_message(from, boot, message),
             Input::Link { peer, up } => {
                 self.replica
                     .on_link_changed(now, peer, up, &mut self.effects)
@@ -491,6 +482,25 @@ impl Node {
         }
     }
 
+    fn on_peer_message(&mut self, from: NodeId, boot: Boot, mut message: Message) {
+        if let Message::Ping {
+            config_version,
+            digest,
+            ..
+        } = &message
+        {
+            let shared = self.machine.shared_config();
+            self.readiness
+                .on_ping(self.now, from, *config_version, shared);
+            self.on_peer_digest(from, boot, *digest);
+        }
+        if let Message::Forward { proposals } = &mut message {
+            self.refuse_new_work_if_disk_low(from, proposals);
+        }
+        self.replica
+            .on_message(self.now, from, boot, message, &mut self.effects);
+    }
+
     fn tick(&mut self) {
         self.replica.on_tick(self.now, &mut self.effects);
         self.resume_applying_if_due();
@@ -513,7 +523,8 @@ impl Node {
         if self.replica.is_ending_epoch()
             || self.replica.is_leader() && !self.machine.shared_config().has_no_planned_change()
         {
-            let (shared, applied) = (self.machine.shared_config(), self.machine.applied());
+            let shared = self.machine.shared_config();
+            let applied = self.machine.applied();
             self.replica
                 .end_epoch_if_voters_change(shared, applied, &mut self.effects);
         }
@@ -566,7 +577,7 @@ impl Node {
             Effect::Refused { numbers, reason } => self.on_proposals_refused(&numbers, reason),
             Effect::Unsent { numbers } => self.pending.mark_unsent(&numbers),
             Effect::ReadAt { nonce, slot, stamp } => {
-                self.reads.on_read_index(nonce, (slot, stamp), self.now);
+                self.reads.on_read_index(nonce, slot, stamp, self.now);
                 self.serve_confirmed_reads();
             }
             Effect::Decided { slot, took, traces } => {

@@ -117,8 +117,8 @@ pub struct Listing {
 /// neither skipped nor repeated. If the queues determine the order, this holds for each lock whose
 /// own queue did not change.
 pub fn list_locks(machine: &Machine, zone: ZoneId, listing: &Listing, now: ClusterTime) -> Page {
-    let sight = PermittedLocks::ALL;
-    let reader = QueryReader::new(machine, zone, &sight, now);
+    let visible = PermittedLocks::ALL;
+    let reader = QueryReader::new(machine, zone, &visible, now);
     QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_lock_list(listing, None, progress, budget)
     })
@@ -161,17 +161,19 @@ fn take_page<T>(
     len_of: fn(&T) -> usize,
     budget: &mut ReadBudget,
 ) -> (Vec<T>, bool) {
-    take_page_within_bytes((PAGE_BYTES, limit), all, len_of, budget)
+    take_page_within_bytes(PAGE_BYTES, limit, all, len_of, budget)
 }
 
 /// Like [`take_page`], but ends the page when its texts are longer than `bytes`.
 fn take_page_within_bytes<T>(
-    (bytes, limit): (usize, usize),
+    bytes: usize,
+    limit: usize,
     mut all: impl Iterator<Item = T>,
     len_of: fn(&T) -> usize,
     budget: &mut ReadBudget,
 ) -> (Vec<T>, bool) {
-    let (mut page, mut len) = (Vec::new(), 0);
+    let mut page = Vec::new();
+    let mut len = 0;
     while page.len() < limit && len <= bytes {
         let Some(one) = all.next() else {
             return (page, false);

@@ -303,14 +303,14 @@ impl Replica {
     #[rustfmt::skip]
     fn dispatch_message(&mut self, from: NodeId, message: Message, out: &mut Vec<Effect>) {
         match message {
-            Message::Ping { round, beat, decided, mark: _, digest: _ } => self.on_ping(from, round, beat, decided, out),
+            Message::Ping { round, beat, decided, config_version: _, digest: _ } => self.on_ping(from, round, beat, decided, out),
             Message::Pong { round, promised, beat, decided, clock_ns, fitness } =>
                 self.on_pong(from, &Pong { round, promised, beat, decided, clock_ns, fitness }, out),
             Message::PreVote { ballot, decided } => self.on_pre_vote(from, ballot, decided, out),
             Message::PreVoteReply { ballot, granted, promised } =>
                 self.on_pre_vote_reply(from, ballot, granted, promised, out),
             Message::Prepare { ballot, from: first, goes_on } =>
-                self.on_prepare(from, ballot, (first, goes_on), out),
+                self.on_prepare(from, ballot, first, goes_on, out),
             Message::Promise { ballot, first, next, decided, observed, started, reports } =>
                 self.on_promise(from, ballot, PromisePart { first, next, decided, observed, started, reports }, out),
             Message::Accept { ballot, base, first, entries, commit } =>

@@ -71,8 +71,10 @@ fn decode_requests(
     server: &mut ServerConnection,
     pieces: &[&[u8]],
 ) -> DecodedRequests {
-    let (mut requests, mut answered) = (Vec::new(), BytesMut::new());
-    let (mut buffer, mut end) = (BytesMut::new(), Ok(()));
+    let mut requests = Vec::new();
+    let mut answered = BytesMut::new();
+    let mut buffer = BytesMut::new();
+    let mut end = Ok(());
     for piece in pieces {
         buffer.extend_from_slice(piece);
         end = server.read_requests(config, &mut buffer, &mut requests, &mut answered);
@@ -165,7 +167,8 @@ pub fn requests(bytes: &[u8]) {
 /// Checks that a client of this version could have sent the request.
 fn check_request_round_trip(config: &Config, one: &IncomingRequest) {
     // The zone, the user and the trace stay for a whole connection.
-    let (client, call) = (&one.request.client, strip_zone_wrapper(&one.request.ask));
+    let client = &one.request.client;
+    let call = strip_zone_wrapper(&one.request.body);
     if matches!(call, ClientRequest::Me) {
         return; // it has the hash of an API key alone
     }
@@ -180,7 +183,7 @@ fn check_request_round_trip(config: &Config, one: &IncomingRequest) {
     assert_eq!(again.requests.len(), 1, "one request is one request");
     let request = &again.requests[0].request;
     assert_eq!(
-        (&request.client, &request.ask),
+        (&request.client, &request.body),
         (client, call),
         "said again"
     );
@@ -188,7 +191,7 @@ fn check_request_round_trip(config: &Config, one: &IncomingRequest) {
 }
 
 fn strip_zone_wrapper(request: &ClientRequest) -> &ClientRequest {
-    if let ClientRequest::Elsewhere { ask: request, .. } = request {
+    if let ClientRequest::Elsewhere { body: request, .. } = request {
         request
     } else {
         request
@@ -203,7 +206,8 @@ struct DecodedResponses {
 }
 
 fn decode_responses(pieces: &[&[u8]]) -> DecodedResponses {
-    let (mut caller, mut buffer) = (ClientConnection::default(), BytesMut::new());
+    let mut caller = ClientConnection::default();
+    let mut buffer = BytesMut::new();
     let mut responses = Vec::new();
     for piece in pieces {
         buffer.extend_from_slice(piece);

@@ -54,7 +54,8 @@ fn fill_from_extract(mut choices: Choices<'_>) {
         return;
     };
     assert_eq!(Extract::decode(&extract.encode()).as_ref(), Some(&extract));
-    let (mut store, through) = (open(Arc::default()), extract.span().through);
+    let mut store = open(Arc::default());
+    let through = extract.span().through;
     store.append(&HistoryBatch {
         span: LogSpan {
             after: through,
@@ -108,10 +109,12 @@ fn span_through(through: LogPoint) -> LogSpan {
 
 /// Runs each kind of search. Returns all grants, and whether the history says that it is complete.
 fn search(store: &Store) -> (GrantPage, bool) {
-    let (prefix, selector) = (bytes::Bytes::new(), None);
+    let prefix = bytes::Bytes::new();
+    let selector = None;
     let all = Filter::unrestricted(Scope::Locks { prefix, selector });
     let one = Filter::unrestricted(Scope::Lock(sample::lock(0)));
-    let (mut view, period) = (store.view(ZONE), Period::ALWAYS);
+    let mut view = store.view(ZONE);
+    let period = Period::ALWAYS;
     let grants = view.find_grants(&all, period, GrantPage::new(Fence::default(), 100));
     let is_complete = view.coverage(END).is_complete(TimeOfDay::ZERO, period.to);
     let events = EventSearch {

@@ -108,7 +108,8 @@ fn sample_config() -> Config {
 fn check_hello(hello: &Hello) {
     let mut handshake = PeerHandshake::new(sample_config(), Incarnation::new(1), Boot::new(1));
     if handshake.admit_peer(hello).is_ok() {
-        let is_newer = sample_config().shared().relation_of(hello.mark) == ConfigRelation::Ahead;
+        let is_newer =
+            sample_config().shared().relation_of(hello.config_version) == ConfigRelation::Ahead;
         let node = hello.node.get();
         assert!(
             [2, 3].contains(&node) || node > 3 && is_newer,

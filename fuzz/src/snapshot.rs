@@ -96,7 +96,8 @@ fn check_snapshot_during_writes(choices: &mut Choices<'_>) {
     }
     let full = log.machine.state_hash();
     log.machine.begin_snapshot();
-    let (mut bytes, mut id) = (Vec::new(), None);
+    let mut bytes = Vec::new();
+    let mut id = None;
     while id.is_none() {
         match log.machine.write_snapshot_slice(1 + choices.below(64)) {
             Some(SnapshotSlice::Chunk { bytes: chunk, .. }) => bytes.extend_from_slice(&chunk),
@@ -276,7 +277,8 @@ const MODES: [Mode; 8] = [
 fn random_lock_set(key: Key, choices: &mut Choices<'_>) -> LockSet {
     let mut mode = || MODES[choices.below(MODES.len())];
     let mut parts = vec![Part { key, mode: mode() }];
-    let (all, more) = (mode(), mode());
+    let all = mode();
+    let more = mode();
     if (all, more) == (Mode::Shared, Mode::Shared) {
         for name in ["b", "d"] {
             let key = Key::from_path(name).expect("it is a path");

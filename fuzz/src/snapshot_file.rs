@@ -45,7 +45,8 @@ pub fn snapshot_file(bytes: &[u8]) {
 fn read_chunks(id: SnapshotId, bytes: &[u8]) -> Result<Vec<Vec<u8>>, SnapshotDamage> {
     let len = u64::try_from(bytes.len()).expect("a length fits 64 bits");
     let mut reader = SnapshotReader::new(CLUSTER, id, len);
-    let (mut chunks, mut at) = (Vec::new(), 0);
+    let mut chunks = Vec::new();
+    let mut at = 0;
     while !reader.is_done() {
         let needed = reader.bytes_needed()?;
         assert!(

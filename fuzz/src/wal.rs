@@ -36,7 +36,8 @@ fn check_power_cut(choices: &mut Choices<'_>) {
     };
     let at = usize::try_from(last.offset).expect("a segment fits memory");
     let segment = log.image.segment_mut(last.segment);
-    let (mut whole, mut mask) = (true, 0);
+    let mut whole = true;
+    let mut mask = 0;
     for (index, atom) in last.bytes.chunks(ATOM_BYTES).enumerate() {
         if index % 8 == 0 {
             mask = choices.byte();

@@ -56,7 +56,8 @@ pub struct Violation {
 
 impl std::fmt::Display for Violation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (seconds, micros) = (self.at / 1_000_000_000, self.at % 1_000_000_000 / 1_000);
+        let seconds = self.at / 1_000_000_000;
+        let micros = self.at % 1_000_000_000 / 1_000;
         write!(
             f,
             "{} at {seconds}.{micros:06} s: {}",
@@ -166,7 +167,8 @@ impl Checkers {
 
     /// Reads all entries that were chosen since the last call.
     pub fn replay_chosen_entries(&mut self, marks: &mut Marks) {
-        let (beliefs, errors) = (&mut self.validity, &mut self.errors);
+        let beliefs = &mut self.validity;
+        let errors = &mut self.errors;
         self.replay
             .apply_chosen(&self.votes, beliefs, errors, marks);
         for (key, fence) in self.replay.drain_forced_grants() {

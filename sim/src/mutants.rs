@@ -192,7 +192,8 @@ struct Mutant {
 /// position and context, and the `why` of the head, may change without another hash.
 pub fn patch_hash(patch: &str) -> u64 {
     let is_head = |line: &&str| !line.starts_with("diff ");
-    let (head, changes) = (patch.lines().take_while(is_head), patch.lines());
+    let head = patch.lines().take_while(is_head);
+    let changes = patch.lines();
     let head = head.filter(|line| !line.starts_with("why: "));
     let changes = changes.skip_while(is_head);
     let changes = changes.filter(|line| line.starts_with(['+', '-']));

@@ -74,7 +74,8 @@ impl Rand {
     /// A number from `low` to `high` with evenly distributed magnitude: 1 to 10 is as likely as 10
     /// to 100.
     pub fn log_uniform(&mut self, low: u64, high: u64) -> u64 {
-        let (from, to) = (log2_fixed_point(low.max(1)), log2_fixed_point(high.max(1)));
+        let from = log2_fixed_point(low.max(1));
+        let to = log2_fixed_point(high.max(1));
         exp2_fixed_point(self.range(from, to.max(from))).clamp(low, high)
     }
 
@@ -104,7 +105,8 @@ fn log2_fixed_point(x: u64) -> u64 {
 
 /// The inverse of `log2_fixed_point`.
 fn exp2_fixed_point(log: u64) -> u64 {
-    let (whole, fraction) = (log >> 16, log & 0xffff);
+    let whole = log >> 16;
+    let fraction = log & 0xffff;
     let mantissa = u128::from(0x1_0000 + fraction);
     ((mantissa << whole) >> 16) as u64
 }

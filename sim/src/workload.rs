@@ -603,9 +603,16 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         let until_true = self.valid_until(scene, until);
-        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.validity);
-        let held = ((grant.zone, grant.fence), &grant.parts);
-        beliefs.on_grant_received(scene.now, self.index, held, until_true, errors);
+        let errors = &mut scene.checkers.errors;
+        let beliefs = &mut scene.checkers.validity;
+        beliefs.on_grant_received(
+            scene.now,
+            self.index,
+            (grant.zone, grant.fence),
+            &grant.parts,
+            until_true,
+            errors,
+        );
         let forgotten = grant.life != Lifetime::Static && self.rand.chance(self.knobs.forget_ppm);
         let proof = Proof::of(grant, token);
         self.held.push(HeldGrant {

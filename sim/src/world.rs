@@ -150,7 +150,8 @@ impl World {
         let keys: Rc<[Key]> = (0..plan.load.keys).map(lock_key).collect();
         let clients = (0..plan.load.clients)
             .map(|index| {
-                let (load, keys) = (Rc::clone(&load), Rc::clone(&keys));
+                let load = Rc::clone(&load);
+                let keys = Rc::clone(&keys);
                 Client::new(seed, index, plan.servers, load, keys)
                     .with_users(plan.users)
                     .with_sign_in(plan.signs_in)

@@ -235,12 +235,7 @@ async fn metric(stream: &mut Stream, name: &str) -> u64 {
 }
 
 /// Writes a new pair, and lets the clients work until the server uses it.
-async fn renew(
-    server: &Server,
-    (by, ends): (&CompanyCa, u64),
-    http: &mut Stream,
-    workers: &[&Worker],
-) {
+async fn renew(server: &Server, by: &CompanyCa, ends: u64, http: &mut Stream, workers: &[&Worker]) {
     let [certificate, key] = by.sign("locks.example", ends);
     server.write("tls/tls.crt", &certificate);
     server.write("tls/tls.key", &key);

@@ -272,7 +272,7 @@ impl Groups {
     fn try_send(&self, server: usize, request: &str, headers: &[(&str, &str)]) -> Option<Response> {
         let (method, target) = request.split_once(' ').expect("it has both");
         if matches!(self.machines, Machines::Secure(_)) {
-            return self.send_with_curl(server, (method, target), headers);
+            return self.send_with_curl(server, method, target, headers);
         }
         let mut http = Http::connect(self.http(server), PATIENCE).ok()?;
         http.request(method, target, headers, PATIENCE).ok()
@@ -282,7 +282,8 @@ impl Groups {
     fn send_with_curl(
         &self,
         server: usize,
-        (method, target): (&str, &str),
+        method: &str,
+        target: &str,
         headers: &[(&str, &str)],
     ) -> Option<Response> {
         let curl = || self.machines.client_command(Path::new("curl"));

@@ -194,7 +194,7 @@ mod tests {
             }
         }
 
-        fn held(self, fence: u64, mode: Mode, (from, to): (u64, u64), entered: Arrival) -> Self {
+        fn held(self, fence: u64, mode: Mode, from: u64, to: u64, entered: Arrival) -> Self {
             let at = |ms| self.zero + Duration::from_millis(ms);
             let held = Held {
                 fence,
@@ -225,51 +225,71 @@ mod tests {
     #[test]
     fn what_a_lock_service_may_show_is_not_wrong() {
         let story = Scenario::new()
-            .held(1, Mode::Exclusive, (0, 10), at(1))
-            .held(2, Mode::Shared, (10, 40), queued(2))
-            .held(3, Mode::Shared, (20, 30), at(5))
-            .held(9, Mode::Exclusive, (41, 50), queued(7));
+            .held(1, Mode::Exclusive, 0, 10, at(1))
+            .held(2, Mode::Shared, 10, 40, queued(2))
+            .held(3, Mode::Shared, 20, 30, at(5))
+            .held(9, Mode::Exclusive, 41, 50, queued(7));
         assert_eq!(story.violations(), "");
     }
 
     #[test]
     fn two_holders_at_a_time_are_wrong() {
-        let two = Scenario::new()
-            .held(1, Mode::Exclusive, (0, 10), at(1))
-            .held(2, Mode::Exclusive, (9, 12), at(2));
+        let two = Scenario::new().held(1, Mode::Exclusive, 0, 10, at(1)).held(
+            2,
+            Mode::Exclusive,
+            9,
+            12,
+            at(2),
+        );
         assert!(two.violations().contains("held by two"));
         let mixed = Scenario::new()
-            .held(1, Mode::Shared, (0, 10), at(1))
-            .held(2, Mode::Shared, (1, 2), at(2))
-            .held(3, Mode::Exclusive, (9, 12), at(3));
+            .held(1, Mode::Shared, 0, 10, at(1))
+            .held(2, Mode::Shared, 1, 2, at(2))
+            .held(3, Mode::Exclusive, 9, 12, at(3));
         assert!(mixed.violations().contains("held by two"));
-        let shared_last = Scenario::new()
-            .held(1, Mode::Exclusive, (0, 10), at(1))
-            .held(2, Mode::Shared, (9, 12), at(2));
+        let shared_last = Scenario::new().held(1, Mode::Exclusive, 0, 10, at(1)).held(
+            2,
+            Mode::Shared,
+            9,
+            12,
+            at(2),
+        );
         assert!(shared_last.violations().contains("held by two"));
     }
 
     #[test]
     fn fences_that_fall_or_repeat_are_wrong() {
-        let falls = Scenario::new()
-            .held(2, Mode::Exclusive, (0, 10), at(1))
-            .held(1, Mode::Exclusive, (20, 30), at(2));
+        let falls = Scenario::new().held(2, Mode::Exclusive, 0, 10, at(1)).held(
+            1,
+            Mode::Exclusive,
+            20,
+            30,
+            at(2),
+        );
         assert!(falls.violations().contains("fences fell"));
-        let repeats = Scenario::new()
-            .held(1, Mode::Exclusive, (0, 10), at(1))
-            .held(1, Mode::Exclusive, (20, 30), at(2));
+        let repeats = Scenario::new().held(1, Mode::Exclusive, 0, 10, at(1)).held(
+            1,
+            Mode::Exclusive,
+            20,
+            30,
+            at(2),
+        );
         assert!(repeats.violations().contains("one fence"));
     }
 
     #[test]
     fn overtaking_is_wrong() {
         let tickets = Scenario::new()
-            .held(1, Mode::Exclusive, (0, 10), queued(5))
-            .held(2, Mode::Exclusive, (20, 30), queued(4));
+            .held(1, Mode::Exclusive, 0, 10, queued(5))
+            .held(2, Mode::Exclusive, 20, 30, queued(4));
         assert!(tickets.violations().contains("out of order"));
-        let newcomer = Scenario::new()
-            .held(1, Mode::Exclusive, (0, 10), at(5))
-            .held(2, Mode::Exclusive, (20, 30), queued(4));
+        let newcomer = Scenario::new().held(1, Mode::Exclusive, 0, 10, at(5)).held(
+            2,
+            Mode::Exclusive,
+            20,
+            30,
+            queued(4),
+        );
         assert!(newcomer.violations().contains("out of order"));
     }
 

@@ -10,6 +10,7 @@ mod links;
 mod manual;
 mod metrics_page;
 mod module_graph;
+mod plain_code;
 mod safe_advice;
 mod settings;
 mod shared_features;

@@ -1,7 +1,7 @@
 //! Checks that the top modules of `core`, the history, the HTTP adapter and the command line depend on each other
 //! in one direction, and that only the users of the machine's state import it.
 
-use crate::source::{self, File};
+use crate::source::{self, File, production_code};
 
 /// The top modules of a crate, lower ones first. A module uses only modules before it.
 struct Layers {
@@ -147,15 +147,6 @@ impl Layers {
         let position = |name| self.order.iter().position(|known| *known == name);
         position(used) <= position(user) && !self.independent.contains(&(user, used))
     }
-}
-
-/// The text of a file before its unit tests. Empty for a file of tests.
-fn production_code(file: &File) -> &str {
-    if source::is_test(&file.path) {
-        return "";
-    }
-    let mut parts = file.text.split("#[cfg(test)]\nmod tests {");
-    parts.next().unwrap_or_default()
 }
 
 /// The first segment of the path that begins `text`, or of each path if it begins with a group.

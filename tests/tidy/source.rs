@@ -86,6 +86,15 @@ pub(crate) fn is_test(path: &str) -> bool {
     names.any(|name| name == "tests" || name.ends_with("_tests"))
 }
 
+/// The text of a file before its unit tests. Empty for a file of tests.
+pub(crate) fn production_code(file: &File) -> &str {
+    if is_test(&file.path) {
+        return "";
+    }
+    let mut parts = file.text.split("#[cfg(test)]\nmod tests {");
+    parts.next().unwrap_or_default()
+}
+
 /// The line without its comment. This is enough, since no string here contains two slashes before
 /// code.
 pub(crate) fn code(line: &str) -> &str {

@@ -415,9 +415,10 @@ impl Client {
     /// The client has ended.
     pub async fn config_moved(&self, known: Option<ConfigVersion>) -> Result<ConfigVersion, Error> {
         let mut config = self.shared.outputs.config.clone();
-        let moved = config.wait_for(|mark| mark.is_some() && *mark != known);
-        let mark = moved.await.map_err(|_| Error::Closed)?;
-        mark.ok_or(Error::Closed)
+        let moved =
+            config.wait_for(|config_version| config_version.is_some() && *config_version != known);
+        let config_version = moved.await.map_err(|_| Error::Closed)?;
+        config_version.ok_or(Error::Closed)
     }
 
     /// The client's session as text, for [`Client::resume`]. It contains the session's secret, so

@@ -270,7 +270,7 @@ fn check_options(options: &Options, dialing: &Dialing) -> Result<(), Error> {
     let session = options.settings.session.as_ref();
     let message = if options.settings.endpoints.is_empty() {
         "no endpoints were given"
-    } else if session.is_some_and(|it| it.identifier.len() > IDENTIFIER_BYTES_MAX) {
+    } else if session.is_some_and(|session| session.identifier.len() > IDENTIFIER_BYTES_MAX) {
         "the session's identifier is longer than 1 KiB"
     } else if dialing.has_malformed_key() {
         "the API key is not of the form tnr_…_… that `tenure user add` prints: copy it again, or call `Options::api_key_file` for a file"
@@ -529,7 +529,8 @@ impl Driver {
         let Some(waiting) = self.waiters.remove(&call) else {
             return; // a call of the task itself
         };
-        let (answer, gives_back) = (waiting.answer, waiting.releases);
+        let answer = waiting.answer;
+        let gives_back = waiting.releases;
         if let Some(fence) = gives_back {
             self.drop_grant_channel(fence);
         }

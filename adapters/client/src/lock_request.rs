@@ -124,7 +124,7 @@ impl LockRequest {
         found.ok_or(Failed::TimedOut { sent: false })??;
         self.timeout = self
             .timeout
-            .map(|it| it.saturating_sub(clock::now().since(began)));
+            .map(|timeout| timeout.saturating_sub(clock::now().since(began)));
         Ok(())
     }
 
@@ -361,7 +361,8 @@ impl LockRequest {
     }
 
     async fn acquire_with_value(self, value: Bytes) -> Result<Guard, Error> {
-        let (client, mut plain) = (self.client.clone(), self.clone());
+        let client = self.client.clone();
+        let mut plain = self.clone();
         plain.value = None;
         let (guard, _) = match self.send_claim().await {
             // The cluster may be at a level without such claims. Any other cause shows again.

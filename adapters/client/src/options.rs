@@ -91,7 +91,7 @@ impl Options {
         Self {
             routes,
             certificate: None,
-            requires_tls: endpoints.iter().any(|it| Self::is_https(it)),
+            requires_tls: endpoints.iter().any(|endpoint| Self::is_https(endpoint)),
             settings: Settings {
                 endpoints,
                 discovery: Discovery::Full,
@@ -350,7 +350,9 @@ impl Options {
     pub(crate) fn core_settings(&self) -> Settings {
         let endpoints = self.settings.endpoints.iter();
         Settings {
-            endpoints: endpoints.map(|it| Self::normalize_endpoint(it)).collect(),
+            endpoints: endpoints
+                .map(|endpoint| Self::normalize_endpoint(endpoint))
+                .collect(),
             discovery: match (self.discovery, self.measure_every) {
                 (Some(false), _) => Discovery::Off,
                 (_, None) => Discovery::AfterFailure,

@@ -195,7 +195,7 @@ impl Client {
 
     pub(crate) async fn dry_run(&self, request: ClientRequest) -> Result<Seen<Explained>, Error> {
         let request = ClientRequest::Explain {
-            ask: Box::new(request),
+            body: Box::new(request),
             is_stale: false,
         };
         let seen = seen!(self, request, Explained)?;

@@ -42,7 +42,8 @@ impl Client {
             return Err(Error::Options(message));
         }
         let client = Self::start(options, Some(session))?;
-        let (mut guards, mut after) = (Vec::new(), Fence::default());
+        let mut guards = Vec::new();
+        let mut after = Fence::default();
         let mut waiting = Vec::new();
         loop {
             let session = session.session;

@@ -231,7 +231,7 @@ impl Sources {
         }
         let of_zone = files
             .iter()
-            .find(|it| settings.zone_origin() == Some(&it.origin));
+            .find(|file| settings.zone_origin() == Some(&file.origin));
         let in_use = Addresses {
             endpoints: settings.endpoints(),
             urls: settings.urls(),
@@ -261,12 +261,12 @@ impl Sources {
     /// address counts for more than a key.
     fn is_of_another_cluster(&self, file: &Layer, settings: &ClientSettings) -> bool {
         let mut own = self.operator_authorities.clone().unwrap_or_default();
-        own.extend(settings.authority().map(|it| it.to_string()));
+        own.extend(settings.authority().map(|authority| authority.to_string()));
         if own.is_empty() || settings.addresses.is_any_in(&file.addresses) {
             return false;
         }
         file.read_authority(self)
-            .is_some_and(|it| !own.contains(&it.to_string()))
+            .is_some_and(|authority| !own.contains(&authority.to_string()))
     }
 }
 
@@ -309,7 +309,7 @@ impl ClientSettings {
     /// All addresses as their source has them, those for HTTP first.
     pub fn written_addresses(&self) -> Vec<String> {
         let Addresses { endpoints, urls } = &self.addresses;
-        let others = endpoints.iter().filter(|it| !urls.contains(it));
+        let others = endpoints.iter().filter(|endpoint| !urls.contains(endpoint));
         urls.iter().chain(others).cloned().collect()
     }
 
@@ -332,7 +332,7 @@ impl ClientSettings {
     /// is being replaced.
     pub fn reload_api_key(&mut self) {
         let key = self.api_key_file().and_then(|file| api_key_in(file).ok());
-        if let Some(key) = key.filter(|it| authority_in_api_key(it).is_some()) {
+        if let Some(key) = key.filter(|key| authority_in_api_key(key).is_some()) {
             self.api_key = Some(ApiKey(key));
         }
     }
@@ -456,7 +456,10 @@ impl ClientSettings {
                 }
                 _ => layer.addresses.all().cloned().collect(),
             };
-            self.requires_tls |= layer.addresses.all().any(|it| Options::is_https(it));
+            self.requires_tls |= layer
+                .addresses
+                .all()
+                .any(|address| Options::is_https(address));
         } else if self.addresses.endpoints.is_empty() {
             // A URL may only tell the HTTP port of a balancer whose native port the login knows.
             self.addresses.endpoints = layer.addresses.endpoints_at_hosts_of(&self.addresses);
@@ -480,7 +483,10 @@ impl ClientSettings {
     /// Like [`Self::add`], unless the file is about another cluster, or may be so because it does not list
     /// a loopback address that is in use.
     fn add_file(&mut self, file: &Layer, sources: &Sources) -> io::Result<()> {
-        let has_tls = file.addresses.all().any(|it| Options::is_https(it));
+        let has_tls = file
+            .addresses
+            .all()
+            .any(|address| Options::is_https(address));
         let is_local_elsewhere = self.addresses.has_loopback_outside(&file.addresses);
         if !self.has_credentials() {
             if !is_local_elsewhere {
@@ -524,7 +530,7 @@ impl ClientSettings {
 fn normalized(addresses: &[String]) -> Vec<String> {
     addresses
         .iter()
-        .map(|it| Options::normalize_endpoint(it))
+        .map(|address| Options::normalize_endpoint(address))
         .collect()
 }
 

@@ -197,7 +197,7 @@ impl Client {
         selector: Option<Selector>,
     ) -> Result<Vec<ItemId>, Error> {
         let retry = |queue, item| ClientRequest::RetryItem { queue, item };
-        self.change_matching_items(queue, (Some(ItemState::Failed), selector), retry)
+        self.change_matching_items(queue, Some(ItemState::Failed), selector, retry)
             .await
     }
 
@@ -213,24 +213,23 @@ impl Client {
         state: Option<ItemState>,
         selector: Option<Selector>,
     ) -> Result<Vec<ItemId>, Error> {
-        self.change_matching_items(queue, (state, selector), ClientRequest::drop_item_in(state))
+        self.change_matching_items(queue, state, selector, ClientRequest::drop_item_in(state))
             .await
     }
 
     async fn change_matching_items(
         &self,
         queue: &str,
-        (state, selector): (Option<ItemState>, Option<Selector>),
+        state: Option<ItemState>,
+        selector: Option<Selector>,
         change: fn(Key, ItemId) -> ClientRequest,
     ) -> Result<Vec<ItemId>, Error> {
         // The whole list comes first: otherwise a busy producer would keep this going for ever.
-        let (mut listed, mut paging) = (
-            Vec::new(),
-            Paging {
-                selector,
-                ..Paging::default()
-            },
-        );
+        let mut listed = Vec::new();
+        let mut paging = Paging {
+            selector,
+            ..Paging::default()
+        };
         loop {
             let page = self.list_items(queue, state, paging.clone()).await?.value;
             listed.extend(page.rows.iter().map(|item| item.id));
@@ -239,7 +238,8 @@ impl Client {
                 Some(_) | None => break,
             }
         }
-        let (queue, mut changed) = (Key::channel(queue, None)?, Vec::new());
+        let queue = Key::channel(queue, None)?;
+        let mut changed = Vec::new();
         for item in listed {
             match self.submit_change(change(queue.clone(), item)).await {
                 Ok(_) => changed.push(item),

@@ -20,7 +20,8 @@ pub(crate) struct ActiveSegment {
 impl ActiveSegment {
     /// Each byte of `file` was written and synced before.
     pub(crate) fn new(number: SegmentNo, file: File, segments: &Segments) -> Self {
-        let (file, path) = (Arc::new(file), segments.path(number).into());
+        let file = Arc::new(file);
+        let path = segments.path(number).into();
         Self { number, file, path }
     }
 

@@ -23,7 +23,8 @@ impl DirectoryLock {
     pub fn acquire(dir: &Path) -> Result<Self, DiskError> {
         let mut lock = Self(Vec::new());
         lock.lock_file(dir, dir, File::open(dir), File::try_lock)?;
-        let (path, mut options) = (dir.join(NAME), OpenOptions::new());
+        let path = dir.join(NAME);
+        let mut options = OpenOptions::new();
         options.create(true).truncate(false).write(true);
         let opened = options.mode(FILE_MODE).open(&path);
         lock.lock_file(dir, &path, opened, File::try_lock)?;

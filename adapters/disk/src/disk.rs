@@ -323,7 +323,8 @@ impl Disk {
 
     fn check_files_not_unlinked(&self) -> Result<(), DiskError> {
         self.superblock_file.check_not_unlinked()?;
-        check_not_unlinked(self.active.file_and_path())?;
+        let (file, path) = self.active.file_and_path();
+        check_not_unlinked(file, path)?;
         self.end_file.check_not_unlinked()
     }
 

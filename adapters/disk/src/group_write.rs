@@ -59,16 +59,17 @@ impl SealedWrite {
 
 impl GroupWrite {
     fn write_and_sync(&self, shared: &DiskState) -> Result<(), DiskError> {
-        let (group, target @ (_, path)) = (&self.group, self.segment.file_and_path());
+        let group = &self.group;
+        let (file, path) = self.segment.file_and_path();
         if self.previous.is_some() {
-            check_not_unlinked(target)?;
+            check_not_unlinked(file, path)?;
         }
         let stored = self.segment.write_group(group);
         stored.map_err(DiskError::io("written", path))?;
         self.files
             .trace_group_write(path, group.offset, group.bytes.clone());
         let began = Instant::now();
-        self.files.sync(target)?;
+        self.files.sync(file, path)?;
         let bytes = u64::try_from(group.bytes.len()).unwrap_or(u64::MAX);
         shared.counters().record_sync(bytes, began.elapsed());
         self.end_file

@@ -48,9 +48,9 @@ impl LogEndFile {
         let path = dir.join(NAME);
         if !path.exists() {
             let unfinished = path.with_extension("new");
-            let target = (&files.create(&unfinished)?, &*unfinished);
-            files.write(target, 0, &reached.encode().repeat(2))?;
-            files.sync(target)?;
+            let file = files.create(&unfinished)?;
+            files.write(&file, &unfinished, 0, &reached.encode().repeat(2))?;
+            files.sync(&file, &unfinished)?;
             files.rename(&unfinished, &path)?;
             files.sync_folder(dir)?;
         }
@@ -74,16 +74,16 @@ impl LogEndFile {
         };
         let is_second = self.is_second_next.fetch_not(Ordering::SeqCst);
         let offset = if is_second { FILE_BYTES as u64 / 2 } else { 0 };
-        let target = (&self.file, &*self.path);
-        self.files.write(target, offset, &reached.encode())
+        self.files
+            .write(&self.file, &self.path, offset, &reached.encode())
     }
 
     pub(crate) fn sync(&self) -> Result<(), DiskError> {
-        self.files.sync((&self.file, &self.path))
+        self.files.sync(&self.file, &self.path)
     }
 
     pub(crate) fn check_not_unlinked(&self) -> Result<(), DiskError> {
-        traced_fs::check_not_unlinked((&self.file, &self.path))
+        traced_fs::check_not_unlinked(&self.file, &self.path)
     }
 }
 

@@ -41,7 +41,8 @@ impl LogRead {
     }
 
     fn read_piece(&mut self, piece: &LogPiece, file: &File) -> Result<(), DiskError> {
-        let (number, end) = (piece.segment, piece.offset + piece.len);
+        let number = piece.segment;
+        let end = piece.offset + piece.len;
         // That group is the last one of the log, so it is the end of its piece.
         let unsynced = self.unsynced.as_ref();
         let tail = unsynced.filter(|group| group.segment == number && group.offset < end);

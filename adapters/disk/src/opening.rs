@@ -162,7 +162,8 @@ impl Disk {
         )?;
         let mut snapshot = None;
         if state.is_some() || was_interrupted {
-            let (files, lock) = (files.clone(), Arc::clone(&lock));
+            let files = files.clone();
+            let lock = Arc::clone(&lock);
             snapshot = SnapshotFiles::open(dir, identity.cluster, files, Arc::default(), lock)?
                 .write_initial_snapshot(state)?;
         }
@@ -290,7 +291,8 @@ impl DiskOpener {
         let Ok(recovery) = self.recovery_after_snapshot(self.newest) else {
             return restore(self); // `finish` reports why the log can't be read
         };
-        let (dir, segments) = (self.dir.clone(), self.segments.clone());
+        let dir = self.dir.clone();
+        let segments = self.segments.clone();
         let superblock = self.superblock().clone();
         thread::scope(|scope| {
             let check = move || recover_log(&dir, &segments, &superblock, recovery);
@@ -364,7 +366,8 @@ impl DiskOpener {
         let (recovered, writer) = log.tail.confirm_durable();
         let number = writer.current_segment();
         let active = ActiveSegment::new(number, self.segments.open(number)?, &self.segments);
-        let (segments, sizes) = (self.segments.clone(), self.options.sizes);
+        let segments = self.segments.clone();
+        let sizes = self.options.sizes;
         let spares = SpareSegments::new(segments, sizes, number.next(), found, self.shared.clone());
         *self.shared.superblock() = Some(self.superblock);
         let mut disk = Disk {
@@ -481,7 +484,8 @@ fn repair_log_end(
     let synced = segments.open(tail.sync)?.sync_data();
     synced.map_err(DiskError::io("synced", &segments.path(tail.sync)))?;
     let mut spares = Vec::with_capacity(AHEAD);
-    let (mut next, mut unused) = (tail.spare, Vec::new());
+    let mut next = tail.spare;
+    let mut unused = Vec::new();
     for number in segments.list()? {
         if (first..tail.spare).contains(&number) {
             continue;

@@ -136,15 +136,15 @@ impl Segments {
         disable_read_ahead(&file, path)?;
         let page = u64::try_from(PAGE.len()).unwrap_or(u64::MAX);
         for at in (0..bytes).step_by(PAGE.len()) {
-            self.files.write((&file, path), at, &PAGE)?;
+            self.files.write(&file, path, at, &PAGE)?;
             if (at + page).is_multiple_of(PACED_STEP) && !urgency.is_raised() {
-                self.files.sync((&file, path))?;
+                self.files.sync(&file, path)?;
                 thread::sleep(PAUSE);
             } else if (at + page).is_multiple_of(URGENT_STEP) {
-                self.files.sync((&file, path))?;
+                self.files.sync(&file, path)?;
             }
         }
-        self.files.sync((&file, path))?;
+        self.files.sync(&file, path)?;
         Ok(file)
     }
 
@@ -171,7 +171,7 @@ impl Segments {
         if !self.files.is_read_only() {
             file.sync_data().map_err(DiskError::io("synced", &path))?;
         }
-        advise_page_cache((&file, &path), Advice::DontNeed)?;
+        advise_page_cache(&file, &path, Advice::DontNeed)?;
         self.read_range(number, &file, 0, self.segment_len(number)?)
     }
 
@@ -202,9 +202,9 @@ impl Segments {
         let path = self.path(number);
         let file = self.open(number)?;
         for at in (offset..offset + len).step_by(PAGE.len()) {
-            self.files.write((&file, &path), at, &PAGE)?;
+            self.files.write(&file, &path, at, &PAGE)?;
         }
-        self.files.sync((&file, &path))
+        self.files.sync(&file, &path)
     }
 
     pub(crate) fn remove(&self, number: SegmentNo) -> Result<(), DiskError> {
@@ -216,11 +216,12 @@ impl Segments {
 /// Switches off read-ahead, which would leave large folios in the page cache, as large writes of
 /// zeros would.
 fn disable_read_ahead(file: &File, path: &Path) -> Result<(), DiskError> {
-    advise_page_cache((file, path), Advice::Random)
+    advise_page_cache(file, path, Advice::Random)
 }
 
 fn map_full_error(path: &Path, bytes: u64, error: DiskError) -> DiskError {
-    let (path, is_full) = (path.to_owned(), error.is_full());
+    let path = path.to_owned();
+    let is_full = error.is_full();
     match error {
         DiskError::Io { error, .. } if is_full => DiskError::Full { path, bytes, error },
         other => other,

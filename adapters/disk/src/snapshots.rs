@@ -200,7 +200,8 @@ impl SnapshotFiles {
             let reason = reason.unwrap_or_else(|| format!("snapshot {id} was never started"));
             return Ok(SnapshotOutcome::Aborted(reason));
         };
-        let (slot, found) = (writing.encoder.slot(), writing.encoder.next_chunk_number());
+        let slot = writing.encoder.slot();
+        let found = writing.encoder.next_chunk_number();
         if (slot, found) != (id.slot, chunks) {
             let reason =
                 format!("snapshot {id} has {chunks} chunks, but {found} of slot {slot} arrived");
@@ -399,7 +400,7 @@ impl SnapshotFiles {
         let head = writing.encoder.add_chunk(bytes);
         self.append_bytes(&mut writing, &[&head, bytes].concat())?;
         if writing.offset - writing.synced >= SYNC_EVERY {
-            self.files.sync((&writing.file, &writing.path))?;
+            self.files.sync(&writing.file, &writing.path)?;
             writing.synced = writing.offset;
         }
         Ok(writing)
@@ -410,8 +411,8 @@ impl SnapshotFiles {
         writing: &mut UnfinishedSnapshot,
         bytes: &[u8],
     ) -> Result<(), DiskError> {
-        let target = (&writing.file, &*writing.path);
-        self.files.write(target, writing.offset, bytes)?;
+        self.files
+            .write(&writing.file, &writing.path, writing.offset, bytes)?;
         writing.offset += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         Ok(())
     }
@@ -422,10 +423,10 @@ impl SnapshotFiles {
         writing: UnfinishedSnapshot,
         id: SnapshotId,
     ) -> Result<ChunkIndex, DiskError> {
-        let target = (&writing.file, &*writing.path);
         let (end, contents) = writing.encoder.finish(id.hash);
-        self.files.write(target, writing.offset, &end)?;
-        self.files.sync(target)?;
+        self.files
+            .write(&writing.file, &writing.path, writing.offset, &end)?;
+        self.files.sync(&writing.file, &writing.path)?;
         self.files.rename(&writing.path, &self.path(id))?;
         self.files.sync_folder(&self.folder)?;
         Ok(contents)
@@ -473,11 +474,12 @@ impl SnapshotFiles {
         let path = self.path(id);
         let io = || DiskError::io("read", &path);
         let file = File::open(&path).map_err(io())?;
-        advise_page_cache((&file, &path), Advice::DontNeed)?;
+        advise_page_cache(&file, &path, Advice::DontNeed)?;
         let len = file.metadata().map_err(io())?.len();
         let damaged = |damage| DiskError::SnapshotDamaged(path.clone(), damage);
         let mut reader = SnapshotReader::new(self.cluster, id, len);
-        let (mut at, mut bytes) = (0, Vec::new());
+        let mut at = 0;
+        let mut bytes = Vec::new();
         while !reader.is_done() {
             let needed = reader.bytes_needed().map_err(damaged)?;
             bytes.resize(needed, 0);

@@ -122,10 +122,8 @@ impl SpareSegments {
             panic!("a missing segment was created, or its creation failed");
         };
         if failed.error.is_full() {
-            let (path, bytes) = (
-                self.segments.path(self.next),
-                self.sizes.segment_bytes(self.next),
-            );
+            let path = self.segments.path(self.next);
+            let bytes = self.sizes.segment_bytes(self.next);
             return Err(disk_full_error(path, bytes));
         }
         Err(std::mem::replace(&mut failed.error, DiskError::Failed))
@@ -215,11 +213,9 @@ impl SpareSegments {
     fn begin_creation(&mut self) {
         assert!(self.creating.is_none(), "one segment is created at a time");
         let (sender, made) = sync_channel(1);
-        let (segments, number, bytes) = (
-            self.segments.clone(),
-            self.next,
-            self.sizes.segment_bytes(self.next),
-        );
+        let segments = self.segments.clone();
+        let number = self.next;
+        let bytes = self.sizes.segment_bytes(self.next);
         self.urgency = Urgency::default();
         self.raise_urgency_if_low();
         let urgency = self.urgency.clone();

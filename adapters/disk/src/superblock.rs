@@ -30,15 +30,16 @@ impl SuperblockFile {
         let zeros = vec![0; COPY_BYTES];
         let len = u64::try_from(COPY_BYTES).unwrap_or(u64::MAX);
         for at in (0..FILE_BYTES / len).map(|index| index * len) {
-            files.write((&file, path), at, &zeros)?;
+            files.write(&file, path, at, &zeros)?;
         }
-        files.sync((&file, path))?;
+        files.sync(&file, path)?;
         let path = path.to_owned();
         Self { file, path, files }.write(first).map(drop)
     }
 
     pub(crate) fn open(path: &Path, files: TracedFs) -> Result<Self, DiskError> {
-        let (file, path) = (files.open(path)?, path.to_owned());
+        let file = files.open(path)?;
+        let path = path.to_owned();
         Ok(Self { file, path, files })
     }
 
@@ -67,15 +68,15 @@ impl SuperblockFile {
     }
 
     pub(crate) fn check_not_unlinked(&self) -> Result<(), DiskError> {
-        traced_fs::check_not_unlinked((&self.file, &self.path))
+        traced_fs::check_not_unlinked(&self.file, &self.path)
     }
 
     /// Writes a change to one copy after the other, and syncs each before the next.
     pub(crate) fn write(&self, pending: PendingSuperblock) -> Result<DurableSuperblock, DiskError> {
         for write in pending.writes() {
-            let target = (&self.file, &*self.path);
-            self.files.write(target, write.offset, &write.bytes)?;
-            self.files.sync(target)?;
+            self.files
+                .write(&self.file, &self.path, write.offset, &write.bytes)?;
+            self.files.sync(&self.file, &self.path)?;
         }
         Ok(pending.confirm_durable())
     }

@@ -70,7 +70,8 @@ impl TracedFs {
 
     pub(crate) fn write(
         &self,
-        (file, path): (&File, &Path),
+        file: &File,
+        path: &Path,
         offset: u64,
         bytes: &[u8],
     ) -> Result<(), DiskError> {
@@ -85,7 +86,7 @@ impl TracedFs {
     }
 
     /// Waits until everything that was written to a file is durable.
-    pub(crate) fn sync(&self, (file, path): (&File, &Path)) -> Result<(), DiskError> {
+    pub(crate) fn sync(&self, file: &File, path: &Path) -> Result<(), DiskError> {
         file.sync_data().map_err(DiskError::io(SYNCED, path))?;
         self.trace_event(|| FileEvent::FileSynced(path.to_owned()));
         Ok(())
@@ -142,7 +143,7 @@ pub fn create_private_folder(folder: &Path) -> io::Result<()> {
 
 /// Checks that an open file still has its name. The kernel keeps the names of open files in memory,
 /// so this does not wait for the disk.
-pub(crate) fn check_not_unlinked((file, path): (&File, &Path)) -> Result<(), DiskError> {
+pub(crate) fn check_not_unlinked(file: &File, path: &Path) -> Result<(), DiskError> {
     let id = |found: fs::Metadata| (found.dev(), found.ino());
     let open = file.metadata().map_err(DiskError::io("found", path))?;
     match fs::metadata(path).map(id) {
@@ -155,10 +156,7 @@ pub(crate) fn check_not_unlinked((file, path): (&File, &Path)) -> Result<(), Dis
 }
 
 /// Tells the kernel how to cache the whole file.
-pub(crate) fn advise_page_cache(
-    (file, path): (&File, &Path),
-    advice: Advice,
-) -> Result<(), DiskError> {
+pub(crate) fn advise_page_cache(file: &File, path: &Path, advice: Advice) -> Result<(), DiskError> {
     advise(file, advice).map_err(DiskError::io("advised", path))
 }
 

@@ -113,7 +113,7 @@ impl Store {
             while reader
                 .clone()
                 .next()
-                .is_some_and(|it| it.slot <= known.slot)
+                .is_some_and(|record| record.slot <= known.slot)
             {
                 reader.next();
             }
@@ -152,8 +152,8 @@ impl Store {
                 .manifest
                 .log(zone)
                 .all_segments()
-                .find(|it| it.number == number);
-            let name = segment.map(|it| it.file_name(zone));
+                .find(|segment| segment.number == number);
+            let name = segment.map(|segment| segment.file_name(zone));
             if name.is_some_and(|name| self.files.sync(&name).is_err()) {
                 self.mark_damaged(zone, number);
             }
@@ -290,7 +290,9 @@ impl Store {
         }
         let retention = self.manifest.retention;
         let before = self.manifest.log_mut(zone).segment_before(&summary);
-        if let Some(segment) = before.filter(|it| retention::has_room(it, &summary, retention)) {
+        if let Some(segment) =
+            before.filter(|segment| retention::has_room(segment, &summary, retention))
+        {
             let number = segment.number;
             match self
                 .files

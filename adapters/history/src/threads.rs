@@ -126,7 +126,11 @@ impl HistoryThread {
 impl Drop for HistoryThread {
     fn drop(&mut self) {
         drop(self.history.store.send(StoreJob::Stop)); // it fails if the thread has panicked
-        if self.thread.take().is_some_and(|it| it.join().is_err()) {
+        if self
+            .thread
+            .take()
+            .is_some_and(|thread| thread.join().is_err())
+        {
             tracing::error!("the history thread panicked");
         }
     }
@@ -138,7 +142,8 @@ fn run_store(
     size: &watch::Sender<StoreSize>,
     missing: &watch::Sender<u64>,
 ) {
-    let (mut committed_at, mut age_clock) = (Instant::now(), AgeClock::default());
+    let mut committed_at = Instant::now();
+    let mut age_clock = AgeClock::default();
     loop {
         match jobs.recv_timeout(CHECK_INTERVAL) {
             Ok(StoreJob::Run(job)) => job(&mut store),
@@ -286,7 +291,7 @@ impl History {
                 store
                     .missing_spans(zone)
                     .into_iter()
-                    .map(move |it| (zone, it))
+                    .map(move |span| (zone, span))
             };
             zones.into_iter().flat_map(of_zone).collect()
         })

@@ -70,7 +70,7 @@ impl<W: Fn(&Summary) -> bool, V: FnMut(&HistoryRecord<'_>)> BlockVisitor for Rec
         records
             .into_iter()
             .flatten()
-            .for_each(|it| (self.visit)(&it));
+            .for_each(|record| (self.visit)(&record));
         ControlFlow::Continue(())
     }
 }
@@ -93,7 +93,7 @@ impl ScanPlan<'_> {
             return;
         }
         let unknown = RecordReader::new(records).filter(is_attempt_without_item);
-        let summaries = unknown.map(|it| Summary::of_record(&it, 0));
+        let summaries = unknown.map(|record| Summary::of_record(&record, 0));
         *range = summaries.chain(*range).reduce(Summary::union);
     }
 }
@@ -145,7 +145,8 @@ impl ZoneView {
         gaps.retain(|gap| !gap.is_empty());
         gaps.sort_by_key(|gap| gap.after.slot);
         gaps.dedup();
-        let (mut start, mut later) = (self.log.start(), Vec::new());
+        let mut start = self.log.start();
+        let mut later = Vec::new();
         for LogSpan { after, through } in gaps {
             // An entry without a time is before the first event.
             if after.slot > start.slot && after.time > TimeOfDay::ZERO {
@@ -185,13 +186,18 @@ impl ZoneView {
     /// The numbers of the segments that are marked as damaged, although all of them can be read.
     #[cfg(any(test, feature = "threads"))]
     pub(crate) fn find_intact_marked_segments(&mut self) -> Vec<u64> {
-        let marked = self.log.segments().iter().filter(|it| it.is_damaged);
+        let marked = self
+            .log
+            .segments()
+            .iter()
+            .filter(|segment| segment.is_damaged);
         let mut segments = Vec::from_iter(marked.copied());
         segments.retain(|segment| {
             let name = segment.file_name(self.zone);
             let heads = self.read_heads(segment, &name);
-            let mut blocks = heads.iter().map(|(head, offset)| (head, *offset));
-            blocks.all(|block| self.read_records(segment, &name, block).is_some())
+            heads
+                .iter()
+                .all(|(head, offset)| self.read_records(segment, &name, head, *offset).is_some())
                 && !self.damaged.contains(&segment.number)
         });
         segments.iter().map(|segment| segment.number).collect()
@@ -228,11 +234,11 @@ impl ZoneView {
         }
         let _ = parts.into_iter().try_for_each(|part| match part {
             Some(segment) => self.scan_segment(&segment, plan, visitor),
-            None => match self.open.summary().filter(|it| visitor.wants(it)) {
-                Some(it) => {
+            None => match self.open.summary().filter(|summary| visitor.wants(summary)) {
+                Some(summary) => {
                     let records = self.open.records();
                     plan.note_unknown_attempts(records, &mut self.unknown_attempts);
-                    visitor.visit(&it, Some(RecordReader::new(records)))
+                    visitor.visit(&summary, Some(RecordReader::new(records)))
                 }
                 None => ControlFlow::Continue(()),
             },
@@ -258,7 +264,8 @@ impl ZoneView {
         if !visitor.wants(&segment.summary) {
             return ControlFlow::Continue(());
         }
-        let (name, lock) = (segment.file_name(self.zone), plan.lock.map(hash64));
+        let name = segment.file_name(self.zone);
+        let lock = plan.lock.map(hash64);
         let mut heads = self.read_heads(segment, &name);
         if plan.is_newest_first {
             heads.reverse();
@@ -269,7 +276,7 @@ impl ZoneView {
             }
             let records = match lock.is_none_or(|lock| head.locks.may_contain(lock)) {
                 true if plan.skips_bodies => Some(Vec::new()),
-                true => self.read_records(segment, &name, (&head, offset)),
+                true => self.read_records(segment, &name, &head, offset),
                 false => None,
             };
             let found = records.as_deref().unwrap_or_default();
@@ -284,19 +291,20 @@ impl ZoneView {
         let name = segment.file_name(self.zone);
         let mut heads = self.read_heads(segment, &name).into_iter();
         let (head, body) = heads.find(|(head, body)| offset < body + u64::from(head.body_len))?;
-        self.read_records(segment, &name, (&head, body))
+        self.read_records(segment, &name, &head, body)
     }
 
     /// The heads of a segment's blocks, each with the offset of its body. After a damaged head the
     /// next block can't be found.
     fn read_heads(&mut self, segment: &Segment, name: &str) -> Vec<(BlockHead, u64)> {
-        let (mut heads, mut offset) = (Vec::<(BlockHead, u64)>::new(), 0);
+        let mut heads = Vec::<(BlockHead, u64)>::new();
+        let mut offset = 0;
         while offset < segment.bytes {
             let Some((head, body)) = self.read_head(name, offset, segment.bytes) else {
                 let mut lost = segment.summary.span();
                 lost.after = heads
                     .last()
-                    .map_or(lost.after, |(it, _)| it.summary.span().through);
+                    .map_or(lost.after, |(head, _)| head.summary.span().through);
                 self.record_damage(segment, lost);
                 return heads;
             };
@@ -323,7 +331,8 @@ impl ZoneView {
         &mut self,
         segment: &Segment,
         name: &str,
-        (head, offset): (&BlockHead, u64),
+        head: &BlockHead,
+        offset: u64,
     ) -> Option<Vec<u8>> {
         let body = self.files.read_at(name, offset, head.body_len as usize);
         let records = body.ok().and_then(|body| head.decompress(&body));

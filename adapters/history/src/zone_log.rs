@@ -53,8 +53,12 @@ impl Segment {
 
     /// Whether [`Self::file_name`] may have returned this.
     pub(crate) fn is_file_name(name: &str) -> bool {
-        let numbers = name.strip_prefix("zone-").and_then(|it| it.split_once('-'));
-        numbers.is_some_and(|(zone, it)| zone.parse::<u32>().is_ok() && it.parse::<u64>().is_ok())
+        let numbers = name
+            .strip_prefix("zone-")
+            .and_then(|rest| rest.split_once('-'));
+        numbers.is_some_and(|(zone, number)| {
+            zone.parse::<u32>().is_ok() && number.parse::<u64>().is_ok()
+        })
     }
 }
 
@@ -97,7 +101,7 @@ impl ZoneLog {
     pub(crate) fn add_gap(&mut self, gap: LogSpan) {
         let index = self
             .gaps
-            .partition_point(|it| it.after.slot < gap.after.slot);
+            .partition_point(|known| known.after.slot < gap.after.slot);
         match self.gaps[..index].last_mut() {
             Some(before) if before.through.slot == gap.after.slot => before.through = gap.through,
             _ => self.gaps.insert(index, gap),
@@ -112,9 +116,9 @@ impl ZoneLog {
         let before = self
             .gaps
             .iter()
-            .rfind(|it| it.through.slot <= gap.after.slot);
+            .rfind(|known| known.through.slot <= gap.after.slot);
         if let Some(before) = before
-            && segment.is_none_or(|it| it.summary.slots.max <= before.after.slot)
+            && segment.is_none_or(|segment| segment.summary.slots.max <= before.after.slot)
         {
             gap.after = before.through;
         }
@@ -135,7 +139,7 @@ impl ZoneLog {
             after: filled.through,
             ..gap
         };
-        let rest = [before, behind].into_iter().filter(|it| !it.is_empty());
+        let rest = [before, behind].into_iter().filter(|part| !part.is_empty());
         self.gaps.splice(index..=index, rest);
         true
     }
@@ -164,8 +168,13 @@ impl ZoneLog {
 
     /// Returns false if the segment is gone, or if nothing changes.
     pub(crate) fn set_damaged(&mut self, number: u64, is_damaged: bool) -> bool {
-        let found = self.segments.iter_mut().find(|it| it.number == number);
-        found.is_some_and(|it| std::mem::replace(&mut it.is_damaged, is_damaged) != is_damaged)
+        let found = self
+            .segments
+            .iter_mut()
+            .find(|segment| segment.number == number);
+        found.is_some_and(|segment| {
+            std::mem::replace(&mut segment.is_damaged, is_damaged) != is_damaged
+        })
     }
 
     /// Turns the damaged segment that begins with `replacement` into a gap, and returns it.
@@ -177,7 +186,7 @@ impl ZoneLog {
         let index = self
             .segments
             .iter()
-            .position(|it| it.is_damaged && is_replaced(it))?;
+            .position(|segment| segment.is_damaged && is_replaced(segment))?;
         let segment = self.segments.remove(index);
         self.add_gap(segment.summary.span());
         Some(segment)
@@ -218,7 +227,7 @@ impl ZoneLog {
         self.gaps.retain(|gap| gap.through.slot > end.slot);
         let count = self
             .segments
-            .partition_point(|it| it.summary.slots.min <= end.slot);
+            .partition_point(|segment| segment.summary.slots.min <= end.slot);
         self.segments.drain(..count).collect()
     }
 }
@@ -226,7 +235,7 @@ impl ZoneLog {
 pub(crate) fn total_bytes<'a>(segments: impl IntoIterator<Item = &'a Segment>) -> u64 {
     segments
         .into_iter()
-        .map(|it| it.bytes)
+        .map(|segment| segment.bytes)
         .fold(0, u64::saturating_add)
 }
 

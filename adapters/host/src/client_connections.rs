@@ -75,7 +75,7 @@ impl Connections {
         request: &Request,
         arrival: Arrival,
     ) -> bool {
-        let operation = &request.ask;
+        let operation = &request.body;
         let waiting = TimedRequest {
             arrival,
             latency: self.metrics.latency_histogram(operation).clone(),
@@ -139,7 +139,10 @@ impl Connections {
     /// Whether a caller waits for an answer that may come soon. Requests in a wait queue do not
     /// count.
     pub(crate) fn is_reply_expected_soon(&self) -> bool {
-        let mut waiting = self.open.values().flat_map(|it| it.requests.values());
+        let mut waiting = self
+            .open
+            .values()
+            .flat_map(|connection| connection.requests.values());
         waiting.any(|waiting| !waiting.may_take_long)
     }
 
@@ -162,13 +165,15 @@ impl Connections {
 
     /// The inputs that tell the node which connections have become congested.
     pub(crate) fn take_congestion_inputs(&mut self) -> impl Iterator<Item = Input> {
-        let (conns, is_congested) = (self.congested.drain(..), true);
+        let conns = self.congested.drain(..);
+        let is_congested = true;
         conns.map(move |conn| Input::Congestion { conn, is_congested })
     }
 
     /// The input that tells the node that a connection has caught up, if it was congested.
     pub(crate) fn on_drained(&mut self, conn: u64) -> Option<Input> {
-        let (caller, is_congested) = (self.open.get_mut(&conn)?, false);
+        let caller = self.open.get_mut(&conn)?;
+        let is_congested = false;
         std::mem::take(&mut caller.is_congested).then_some(Input::Congestion { conn, is_congested })
     }
 }

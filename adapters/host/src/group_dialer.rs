@@ -56,7 +56,8 @@ impl GroupDialer {
     /// This server forwards too many connections, or no server accepts it in time.
     pub async fn connect<T, F: Future<Output = io::Result<T>>>(
         &self,
-        (config, group): (&Config, ServerGroupId),
+        config: &Config,
+        group: ServerGroupId,
         port: fn(&Member) -> &str,
         begin: impl Fn(Stream) -> F,
     ) -> io::Result<(T, ForwardingPermit)> {
@@ -88,7 +89,7 @@ impl GroupDialer {
             found.map_err(|mut errors| errors.pop().unwrap_or_else(unknown))?;
         let failed = addresses[..index]
             .iter()
-            .map(|it| (it.clone(), clock::now()));
+            .map(|address| (address.clone(), clock::now()));
         lock(&self.failures).extend(failed);
         Ok((connected, permit.into()))
     }
@@ -99,7 +100,7 @@ impl GroupDialer {
         failures.retain(|_, at| clock::now().since(*at) < FAILURE_MEMORY);
         let (failed, mut good): (Vec<_>, Vec<_>) = addresses
             .map(str::to_owned)
-            .partition(|it| failures.contains_key(it));
+            .partition(|address| failures.contains_key(address));
         let first = self.turn.fetch_add(1, Ordering::Relaxed) % good.len().max(1);
         good.rotate_left(first);
         good.extend(failed);

@@ -322,7 +322,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
 
     async fn run_until_stopped(&mut self) -> Result<(), HostError> {
         let store = self.log.take_snapshot_store();
-        let history = self.history.as_ref().map(|it| it.history().clone());
+        let history = self.history.as_ref().map(|writer| writer.history().clone());
         self.snapshots
             .start(store, history)
             .map_err(disk_error("kept"))?;
@@ -405,7 +405,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                 .report_expiring_keys(&view, now, usage, ends, soon);
             let now = (view.applied, view.machine.stamp());
             for (mut count, reply_to) in age_queries {
-                match count.as_mut().map_or(Some(0), |it| it.resume(view.machine)) {
+                match count
+                    .as_mut()
+                    .map_or(Some(0), |count| count.resume(view.machine))
+                {
                     // The caller may be gone.
                     Some(older) => drop(reply_to.send(AgeCounts {
                         now,
@@ -437,7 +440,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                     index,
                     bytes,
                     received,
-                } => self.queue_chunk_write((slot, index), bytes, received),
+                } => self.queue_chunk_write(slot, index, bytes, received),
                 // If the thread has too many jobs, the machine is dropped here.
                 Output::Retire(machine) => {
                     self.snapshots.try_queue_job(SnapshotJob::Retire(machine));

@@ -207,7 +207,8 @@ impl NodeSender {
         let id = self.conns.fetch_add(1, Ordering::Relaxed);
         self.send_caller_event(CallerEvent::Open(id, replies))
             .await?;
-        let (callers, lanes) = (self.callers.clone(), Arc::clone(&self.lanes));
+        let callers = self.callers.clone();
+        let lanes = Arc::clone(&self.lanes);
         Ok(Conn { id, callers, lanes })
     }
 

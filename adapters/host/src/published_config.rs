@@ -106,7 +106,8 @@ impl PublishedConfig {
         let time = clock::time_of_day();
         lock(&self.key_usage).record(key, time);
         let now = self.agreed_time();
-        Some(key.time_left(now, time)).filter(|it| !it.is_zero() && key.is_expiring_soon(now, time))
+        Some(key.time_left(now, time))
+            .filter(|left| !left.is_zero() && key.is_expiring_soon(now, time))
     }
 
     /// When each API key was last used, as far as this server knows.

@@ -11,7 +11,8 @@ use tracing::field::display;
 pub fn log_refused_credential(from: Option<IpAddr>, reason: &str) {
     static LINES: LazyLock<LogRateLimiter> = LazyLock::new(LogRateLimiter::default);
     if let Some(untold) = LINES.try_admit_line(clock::now()) {
-        let (from, untold) = (from.map(display), (untold > 0).then_some(untold));
+        let from = from.map(display);
+        let untold = (untold > 0).then_some(untold);
         tracing::warn!(target: "audit", from, untold, "refused: {reason}");
     }
 }

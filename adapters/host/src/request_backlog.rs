@@ -47,7 +47,7 @@ impl Backlog {
     pub(crate) fn defer_caller_gone(&mut self, tag: Tag, returns: bool) -> bool {
         let waiting = self.requests.get_mut(&tag);
         waiting
-            .map(|it| it.caller_returns = Some(returns))
+            .map(|waiting| waiting.caller_returns = Some(returns))
             .is_some()
     }
 

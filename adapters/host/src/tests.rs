@@ -356,7 +356,7 @@ pub(crate) fn request() -> Request {
         from: None,
         claimant: None,
         timing: RequestTiming::default(),
-        ask: ClientRequest::Me,
+        body: ClientRequest::Me,
     }
 }
 

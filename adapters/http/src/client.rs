@@ -98,9 +98,12 @@ impl HttpRequest<'_> {
     ) -> io::Result<Request<Full<Bytes>>> {
         let is_trace = |text: &&str| TraceId::of_traceparent(text).is_some();
         let optional = [
-            ("if-match", self.expect.map(|it| format!("\"{it}\""))),
+            (
+                "if-match",
+                self.expect.map(|change| format!("\"{change}\"")),
+            ),
             ("idempotency-key", self.idempotency_key.map(str::to_owned)),
-            ("sent-after", self.sent_after.map(|it| it.to_string())),
+            ("sent-after", self.sent_after.map(|slot| slot.to_string())),
             (
                 "traceparent",
                 self.traceparent.filter(is_trace).map(str::to_owned),
@@ -138,7 +141,7 @@ pub fn on_key_expiry(listener: fn(Duration)) {
 
 fn report_key_expiry(response: &Response<Incoming>) {
     let header = response.headers().get(KEY_EXPIRES_IN);
-    if let Some(seconds) = header.and_then(|it| it.to_str().ok()?.parse().ok())
+    if let Some(seconds) = header.and_then(|value| value.to_str().ok()?.parse().ok())
         && let Some(listener) = lock(&KEY_EXPIRY_LISTENER).take()
     {
         listener(Duration::from_secs(seconds));
@@ -202,7 +205,8 @@ pub async fn send_to_host(
 /// No server answers, or the answer is not HTTP with JSON.
 pub async fn send_to_address(
     dialer: &Dialer,
-    (address, host): (SocketAddr, &str),
+    address: SocketAddr,
+    host: &str,
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
     let answer = Download::start_at(dialer, address, host, request).await?;
@@ -430,7 +434,7 @@ fn to_io_error(error: hyper::Error) -> io::Error {
     if error.is_incomplete_message() {
         return io::Error::other("the connection was closed without an answer");
     }
-    match std::error::Error::source(&error).and_then(|it| it.downcast_ref::<io::Error>()) {
+    match std::error::Error::source(&error).and_then(|source| source.downcast_ref::<io::Error>()) {
         Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
         None if error.is_parse() => io::Error::other("the answer is not HTTP: check the port"),
         None => io::Error::other(error),

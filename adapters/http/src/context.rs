@@ -254,7 +254,8 @@ impl Context {
 
     /// The address of a lock in the zone of this request.
     pub(crate) fn url_path_of_lock(&self, key: &Key) -> String {
-        let (config, lock) = (self.config(), percent_encode(&key.to_string()));
+        let config = self.config();
+        let lock = percent_encode(&key.to_string());
         let is_named = self.head.zone.is_some();
         match config
             .shared()
@@ -513,10 +514,10 @@ impl Context {
                 follows: self.previous_renewal,
                 asks_again: self.asks_again,
             },
-            ask: match self.unknown_zone_name() {
+            body: match self.unknown_zone_name() {
                 Some(zone) => ClientRequest::Elsewhere {
                     zone: zone.into(),
-                    ask: Box::new(operation),
+                    body: Box::new(operation),
                 },
                 None => operation,
             },

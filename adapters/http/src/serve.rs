@@ -138,7 +138,8 @@ pub struct HttpServerConfig {
 ///
 /// The address is not loopback, or the server is stopping already.
 pub async fn serve(listener: Listener, served: HttpServerConfig) -> Result<(), ServeError> {
-    let (sender, limit) = (served.sender, served.connection_limit);
+    let sender = served.sender;
+    let limit = served.connection_limit;
     if !listener.has_tls() {
         require_loopback_address(listener.local_addr()?)?;
     }
@@ -213,7 +214,7 @@ async fn accept_connections(
         let Some(permit) = limit.try_acquire() else {
             refused.count(ConnectionRefusal::HttpFull);
             tracing::warn!(%from, "the limit of {max} HTTP clients is reached: refusing a new connection");
-            answer_once_and_close((incoming, from), &full, for_the_rest.try_acquire());
+            answer_once_and_close(incoming, from, &full, for_the_rest.try_acquire());
             continue;
         };
         let router = router.clone();
@@ -297,15 +298,16 @@ pub async fn serve_not_ready(
     let router = Router::Waiting { reason, restores };
     let limit = ConnectionLimit::for_one_protocol(BRIEF_CONNECTIONS_MAX);
     loop {
-        let connected = listener.accept_while_starting().await;
-        answer_once_and_close(connected, &router, limit.try_acquire());
+        let (incoming, from) = listener.accept_while_starting().await;
+        answer_once_and_close(incoming, from, &router, limit.try_acquire());
     }
 }
 
 /// Answers one request and closes the connection. Without a free place it closes the connection at
 /// once.
 fn answer_once_and_close(
-    (incoming, from): (Incoming, SocketAddr),
+    incoming: Incoming,
+    from: SocketAddr,
     router: &Router,
     permit: Option<ConnectionPermit>,
 ) {

@@ -35,7 +35,9 @@ pub fn block_on<F: Future<Output: Send> + Send>(main: F) -> io::Result<F::Output
     let mut main = std::pin::pin!(main);
     let mut output = None;
     thread_takeover::run_with_standby(&mut |context| {
-        main.as_mut().poll(context).map(|it| output = Some(it))
+        main.as_mut()
+            .poll(context)
+            .map(|result| output = Some(result))
     })?;
     Ok(output.expect("the runtime runs until `main` has ended"))
 }

@@ -70,7 +70,8 @@ fn with_clock<T>(read: impl FnOnce(&SuspendAwareClock) -> T) -> T {
         return read(&SuspendAwareClock::new(clock::now(), Duration::ZERO));
     }
     let mut longer = crate::lock(&LONGER);
-    let (boot, wall) = (clock::now(), clock::since_1970());
+    let boot = clock::now();
+    let wall = clock::since_1970();
     let longer = longer.get_or_insert_with(|| SuspendAwareClock::new(boot, wall));
     longer.advance(boot, wall);
     read(longer)

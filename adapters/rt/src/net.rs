@@ -95,7 +95,8 @@ impl Incoming {
         };
         let tls = self.tls.ok_or(io::ErrorKind::Unsupported)?;
         let handshake = Box::pin(TlsStream::accept(socket, &tls));
-        handshake.await.map(Stream::tls)
+        let (session, identity) = handshake.await?;
+        Ok(Stream::tls(session, identity))
     }
 
     /// Like [`Incoming::handshake`], but a client that begins with `start` needs no TLS.
@@ -170,7 +171,7 @@ impl Listener {
         let tunnel = poll_fn(|context| {
             self.tunnels
                 .as_ref()
-                .map_or(Poll::Pending, |it| lock(it).poll_recv(context))
+                .map_or(Poll::Pending, |receiver| lock(receiver).poll_recv(context))
         });
         select! { biased;
             Some(tunnel) = tunnel => (Incoming { inner: tunnel.socket, tls: self.tls.clone() }, tunnel.from),
@@ -374,7 +375,7 @@ impl Stream {
         )
     }
 
-    fn tls((session, caller): (TlsStream, PeerIdentity)) -> Self {
+    fn tls(session: TlsStream, caller: PeerIdentity) -> Self {
         Self::new(PlainOrTls::Tls(Box::new(session)), caller)
     }
 
@@ -401,7 +402,7 @@ impl Stream {
 
     /// Whether a WebSocket carries the connection.
     pub fn is_tunnel(&self) -> bool {
-        matches!(&self.inner, PlainOrTls::Tls(it) if it.is_tunnel())
+        matches!(&self.inner, PlainOrTls::Tls(session) if session.is_tunnel())
     }
 
     /// The identity of the other end.
@@ -515,7 +516,7 @@ impl AsyncWrite for Stream {
         self.dirty |= matches!(written, Poll::Ready(Ok(_)));
         self.close_reporter
             .iter()
-            .for_each(|it| it.on_write(&written));
+            .for_each(|reporter| reporter.on_write(&written));
         written
     }
 
@@ -527,7 +528,7 @@ impl AsyncWrite for Stream {
         self.dirty = !matches!(flushed, Poll::Ready(Ok(())));
         self.close_reporter
             .iter()
-            .for_each(|it| it.on_write(&flushed));
+            .for_each(|reporter| reporter.on_write(&flushed));
         flushed
     }
 

@@ -12,7 +12,9 @@ const OPEN_MAX: u64 = 10_240;
 /// higher limit costs nothing.
 pub fn raise() -> usize {
     let mut limit = getrlimit(Resource::Nofile);
-    limit.current = limit.maximum.or(limit.current.map(|it| it.max(OPEN_MAX)));
+    limit.current = limit
+        .maximum
+        .or(limit.current.map(|current| current.max(OPEN_MAX)));
     // This fails only if the whole system allows less by now. Then the limit does not change.
     let raised = setrlimit(Resource::Nofile, limit).map(|()| limit);
     let now = raised.unwrap_or_else(|_| getrlimit(Resource::Nofile));

@@ -56,7 +56,8 @@ impl Resolver {
     /// Always asks the system, since the addresses of a name may change at any time.
     async fn resolve(self: &Arc<Self>, name: &str) -> io::Result<Vec<SocketAddr>> {
         let (mut running, previous) = {
-            let (mut hosts, now) = (lock(&self.hosts), clock::now());
+            let mut hosts = lock(&self.hosts);
+            let now = clock::now();
             hosts.retain(|_, host| {
                 host.previous.take_if(|(_, expires)| *expires <= now);
                 host.running.is_some() || host.previous.is_some()
@@ -88,7 +89,8 @@ impl Resolver {
         name: &str,
     ) -> io::Result<watch::Receiver<Option<LookupResult>>> {
         let (sender, receiver) = watch::channel(None);
-        let (resolver, name) = (Arc::clone(self), name.to_owned());
+        let resolver = Arc::clone(self);
+        let name = name.to_owned();
         let thread = std::thread::Builder::new().name("name-lookup".to_owned());
         thread.spawn(move || {
             let result = (resolver.lookup)(&name).map_err(Arc::new);

@@ -12,8 +12,13 @@ use std::io;
 /// The system provides no epoll instance.
 #[cfg(not(madsim))]
 pub fn block_on<F: Future>(main: F) -> io::Result<F::Output> {
-    let (mut main, mut output) = (std::pin::pin!(main), None);
-    run_until_ready(&mut |context| main.as_mut().poll(context).map(|it| output = Some(it)))?;
+    let mut main = std::pin::pin!(main);
+    let mut output = None;
+    run_until_ready(&mut |context| {
+        main.as_mut()
+            .poll(context)
+            .map(|result| output = Some(result))
+    })?;
     Ok(output.expect("the runtime runs until `main` has ended"))
 }
 

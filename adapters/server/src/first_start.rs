@@ -180,7 +180,9 @@ async fn wait_for_first_zones(
         };
         match groups::wait_for_zones(&network, &files, start).await {
             FounderOutcome::Start => return files.start_from_copy().map(FirstZones::Moved),
-            FounderOutcome::JoinAgain(Some(first)) => how.addresses.sort_by_key(|it| *it != first),
+            FounderOutcome::JoinAgain(Some(first)) => {
+                how.addresses.sort_by_key(|address| *address != first)
+            }
             FounderOutcome::JoinAgain(None) => clock::sleep(FOUNDER_POLL_INTERVAL).await,
         }
         // The key may be rotated meanwhile.
@@ -254,7 +256,7 @@ async fn fill_empty_data_dir(
     let mut restored = None;
     let joins = joined
         .as_ref()
-        .is_some_and(|it| it.founded_group().is_none());
+        .is_some_and(|joined| joined.founded_group().is_none());
     let (node, genesis, incarnation) = match &settings.origin {
         // The record is that of an interrupted start with `--bootstrap`.
         ClusterSource::Hosts(_) if bootstrap_file::load(dir)?.is_none() => {
@@ -336,7 +338,8 @@ fn create_data_dir(
         ..DiskOptions::default()
     };
     cluster_mismatch::remove_superseded_marker(dir)?;
-    let (identity, config) = (owner.identity(incarnation), genesis.encode());
+    let identity = owner.identity(incarnation);
+    let config = genesis.encode();
     let format = |state| Disk::format_with_snapshot(dir, identity, config, state, &options);
     match restored.as_mut() {
         Some(state) => {
@@ -369,7 +372,7 @@ async fn check_data_dir_owner(
             node: config.me(),
         }),
         ClusterSource::Join(how) => {
-            cluster_mismatch::check_join_target_cluster((dir, found.cluster), how, dialer).await?;
+            cluster_mismatch::check_join_target_cluster(dir, found.cluster, how, dialer).await?;
             lone_founder::warn_if_founded_alone(dir);
             Ok(found)
         }
@@ -402,8 +405,13 @@ async fn bootstrap_with_peers(
     let bootstrap = Bootstrap::start_or_resume(config.clone(), stored, random_incarnation()?)?;
     let incarnation = bootstrap.record_to_persist().incarnation;
     let keep = |record: &_| bootstrap_file::store_record(dir, record);
-    let peers = (lobby.for_peers, lobby.dialer.clone());
-    let founders = tenure_tcp::bootstrap_cluster(peers, bootstrap, keep, lobby.wait_reason);
+    let founders = tenure_tcp::bootstrap_cluster(
+        lobby.for_peers,
+        lobby.dialer.clone(),
+        bootstrap,
+        keep,
+        lobby.wait_reason,
+    );
     let founders = lobby.turn_clients_away_during(founders).await?;
     // Store this before the data directory belongs to a cluster, because it decides later which
     // servers may connect.

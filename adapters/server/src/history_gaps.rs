@@ -61,15 +61,17 @@ enum HistoryServer<'a> {
 
 impl<'a> HistoryServer<'a> {
     fn list(config: &'a Config) -> Vec<Self> {
-        let (shared, directory) = (config.shared(), config.shared().directory());
+        let shared = config.shared();
+        let directory = config.shared().directory();
         let members = shared.members().iter().chain(shared.leaving_members());
-        let members = members.filter(|it| it.node != config.me() && it.role != Role::QuorumOnly);
-        let mut all = Vec::from_iter(members.map(|it| Self::Member { http: &it.http }));
+        let members =
+            members.filter(|member| member.node != config.me() && member.role != Role::QuorumOnly);
+        let mut all = Vec::from_iter(members.map(|member| Self::Member { http: &member.http }));
         // A source may have given a zone away before it had copied all of it.
         for &(source, last_shared) in directory.origins().iter().rev() {
             let servers = directory.servers_of(source).iter();
-            all.extend(servers.map(|it| Self::Source {
-                http: &it.http,
+            all.extend(servers.map(|server| Self::Source {
+                http: &server.http,
                 last_shared,
             }));
         }
@@ -115,7 +117,8 @@ impl GapFiller {
 
     /// Runs until the server stops.
     pub(crate) async fn run(mut self) {
-        let (mut pause, mut lost) = (PAUSE_MIN, Vec::new());
+        let mut pause = PAUSE_MIN;
+        let mut lost = Vec::new();
         loop {
             let outcome = self.ask_for_all_gaps(&mut lost).await;
             let wait = match outcome.unwrap_or(Some(CopyOutcome::Unanswered)) {
@@ -146,9 +149,11 @@ impl GapFiller {
         let missing = self.gaps_to_fill(config.shared()).await?;
         lost.retain(|gap| missing.contains(gap));
         self.report_gaps(missing.len() - lost.len(), lost.len());
-        let (mut best, mut unfilled_zones) = (None, BTreeSet::new());
+        let mut best = None;
+        let mut unfilled_zones = BTreeSet::new();
         for gap in &missing {
-            let outcome = self.copy_gap(&config, *gap).await?;
+            let (zone, span) = *gap;
+            let outcome = self.copy_gap(&config, zone, span).await?;
             best = best.max(Some(outcome));
             if outcome == CopyOutcome::Lost && !lost.contains(gap) {
                 lost.push(*gap);
@@ -190,12 +195,14 @@ impl GapFiller {
     async fn copy_gap(
         &self,
         config: &Config,
-        (zone, mut gap): (ZoneId, LogSpan),
+        zone: ZoneId,
+        mut gap: LogSpan,
     ) -> Result<CopyOutcome, Unavailable> {
-        let (shared, mut outcome) = (config.shared(), CopyOutcome::Lost);
+        let shared = config.shared();
+        let mut outcome = CopyOutcome::Lost;
         for server in HistoryServer::list(config) {
             while let Some(wanted) = server.part_of(gap) {
-                let Some(extract) = self.fetch_extract(shared, server, (zone, wanted)).await else {
+                let Some(extract) = self.fetch_extract(shared, server, zone, wanted).await else {
                     outcome = outcome.max(CopyOutcome::Unanswered);
                     break;
                 };
@@ -215,7 +222,8 @@ impl GapFiller {
         &self,
         shared: &SharedConfig,
         server: HistoryServer<'_>,
-        (zone, wanted): (ZoneId, LogSpan),
+        zone: ZoneId,
+        wanted: LogSpan,
     ) -> Option<Option<Extract>> {
         let mut answer = match server {
             // For a zone of another group, the member would forward this request.

@@ -150,7 +150,8 @@ async fn run_http_thread(
         return Ok(());
     };
     drop(spawn(rotation.watch_key_file()));
-    let (config, dialer) = (served.config.clone(), served.dialer.clone());
+    let config = served.config.clone();
+    let dialer = served.dialer.clone();
     if let Some(history) = served.history.clone() {
         let filler = GapFiller::new(history, config.clone(), dialer.clone(), &served.registry);
         drop(spawn(filler.run()));

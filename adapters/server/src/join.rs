@@ -220,7 +220,7 @@ async fn try_all_addresses(
                     return Err(JoinError::OtherKey(address));
                 }
             }
-            let answer = send_join_request(dialer, (address, name), request);
+            let answer = send_join_request(dialer, address, name, request);
             let answer = clock::timeout(ANSWER_TIMEOUT, answer);
             last = match answer.await {
                 Some(Ok((200, body))) => match parse_response(&body) {
@@ -246,13 +246,14 @@ async fn try_all_addresses(
 /// again without it.
 async fn send_join_request(
     dialer: &Dialer,
-    at: (SocketAddr, &str),
+    address: SocketAddr,
+    host: &str,
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let (status, body) = send_to_address(dialer, at, request).await?;
+    let (status, body) = send_to_address(dialer, address, host, request).await?;
     match request.form.split_last() {
         Some(((last, _), form)) if body["code"] == "unknown-field" && body["field"] == *last => {
-            send_to_address(dialer, at, &HttpRequest { form, ..*request }).await
+            send_to_address(dialer, address, host, &HttpRequest { form, ..*request }).await
         }
         _ => Ok((status, body)),
     }
@@ -276,7 +277,8 @@ fn classify_refusal(
 /// Parses the cluster's answer, and checks that it is consistent.
 fn parse_response(body: &Value) -> Option<JoinResponse> {
     let shared = |field: &str| SharedConfig::parse(&decode_hex(body[field].as_str()?)?).ok();
-    let (genesis, config) = (shared("genesis")?, shared("config")?);
+    let genesis = shared("genesis")?;
+    let config = shared("config")?;
     let node = NodeId::new(body["id"].as_u64()?);
     let expected = match body["founds"].is_string() && !genesis.directory().is_home() {
         true => ConfigRelation::Same,

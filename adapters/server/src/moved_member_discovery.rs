@@ -17,7 +17,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// While this server knows no leader, repeatedly asks the servers at `addresses` for their peer
 /// addresses. Runs until this server stops.
 pub(crate) async fn discover_members(
-    (dialer, addresses): (Dialer, Vec<String>),
+    dialer: Dialer,
+    addresses: Vec<String>,
     finder: DiscoveryHandle,
     mut status: watch::Receiver<Status>,
 ) {
@@ -39,7 +40,7 @@ async fn query_peer_addresses(dialer: &Dialer, name: &str, finder: &DiscoveryHan
         let request = HttpRequest::get("/v1/server");
         let answer = clock::timeout(
             REQUEST_TIMEOUT,
-            send_to_address(dialer, (address, name), &request),
+            send_to_address(dialer, address, name, &request),
         );
         let Some(Ok((200, server))) = answer.await else {
             continue;
@@ -47,7 +48,7 @@ async fn query_peer_addresses(dialer: &Dialer, name: &str, finder: &DiscoveryHan
         // The founders of a group have joined at its home, whose servers have the same numbers.
         if server["cluster"]
             .as_str()
-            .is_some_and(|it| it != finder.cluster().to_string())
+            .is_some_and(|cluster| cluster != finder.cluster().to_string())
         {
             continue;
         }

@@ -75,7 +75,8 @@ impl Notifier {
         name: &'static str,
         follow: impl FnOnce(watch::Receiver<ServerState>) -> F + Send + 'static,
     ) -> io::Result<()> {
-        let (states, running) = (self.reporter.subscribe(), self.running.clone());
+        let states = self.reporter.subscribe();
+        let running = self.running.clone();
         let thread = std::thread::Builder::new().name(name.to_owned());
         let thread = thread.spawn(move || {
             let followed = block_on(async move {

@@ -99,7 +99,9 @@ impl RootAccess {
 
 /// A host name proves nothing, because it may resolve to loopback.
 fn is_known_to_use_tls(member: &Member) -> bool {
-    let ip = Address::parse(&member.peer).ok().and_then(|it| it.ip());
+    let ip = Address::parse(&member.peer)
+        .ok()
+        .and_then(|address| address.ip());
     ip.is_some_and(|ip| !ip.to_canonical().is_loopback())
 }
 

@@ -21,7 +21,7 @@ pub(crate) struct ServerTls {
     /// The certificates that an operator provided.
     operator_certs: OperatorCerts,
     /// Whether this server's own ports use TLS.
-    speaks_tls: bool,
+    uses_tls: bool,
     requires_keys: bool,
 }
 
@@ -30,7 +30,7 @@ impl ServerTls {
     pub(crate) fn new(
         secrets: &Secrets,
         member: &Member,
-        speaks_tls: bool,
+        uses_tls: bool,
         operator_certs: OperatorCerts,
     ) -> Result<Self, IssueError> {
         let authorities = Authorities::from_secrets(secrets)?;
@@ -44,7 +44,7 @@ impl ServerTls {
             server: LocalCertificate::for_server(&authorities, hosts)?,
             authorities,
             operator_certs,
-            speaks_tls,
+            uses_tls,
             requires_keys: false,
         })
     }
@@ -59,14 +59,14 @@ impl ServerTls {
     /// Makes the handshakes at this port. None if the port does not use TLS.
     pub(crate) fn acceptor(&self, port: Port) -> Option<TlsAcceptor> {
         let acceptor = || TlsAcceptor::new(&self.server, &self.operator_certs, port);
-        let acceptor = self.speaks_tls.then(acceptor)?;
+        let acceptor = self.uses_tls.then(acceptor)?;
         Some(acceptor.with_plain_http(self.requires_keys))
     }
 
     /// Connects to the other servers. On the same machine they use TLS only if this server does.
     /// If it requires keys they must, since nothing else proves that a program is a server.
     pub(crate) fn dialer(&self) -> Dialer {
-        let on_loopback = match self.speaks_tls {
+        let on_loopback = match self.uses_tls {
             true if self.requires_keys => OnLoopback::Tls,
             true => OnLoopback::Either,
             false => OnLoopback::Plain,
@@ -98,7 +98,7 @@ impl ServerTls {
             authority: self.authorities.oldest_id().to_string().into(),
             token_key: is_only.then(|| token_key::to_file_text(secrets).into()),
         };
-        let secure = self.speaks_tls.then(tls_info);
+        let secure = self.uses_tls.then(tls_info);
         let mut keyring = Keyring::new(secrets, named.to_string().into(), secure);
         keyring.signer = self.authorities.signing_id().to_string().into();
         keyring.authority_ids = self.authority_ids().into();

@@ -117,15 +117,16 @@ impl Server {
         let secrets = token_key::load_for_start(settings)?;
         let (listening, tls) = listening.with_certificate(early, &secrets, settings)?;
 
-        let ((sender, inbox), genesis) = (NodeSender::new(), stored_genesis(&disk, settings)?);
+        let (sender, inbox) = NodeSender::new();
+        let genesis = stored_genesis(&disk, settings)?;
         let newest = members_file::load_config_if_newer(&settings.data, &genesis);
         let config = &startup_config(owner.node, &genesis, newest.as_ref(), &recovered);
         report.record_config_and_boot(config, &disk, recovered.boot);
-        let contacts = known_peer_addresses(settings, newest.as_ref());
         let (handshake, store) = build_peer_admission(settings, &disk, config, recovered.boot)?;
         let (publisher, published) = publish_config(config, &disk, settings);
         let mesh = Mesh::start(
-            (contacts, tls.dialer()),
+            known_peer_addresses(settings, newest.as_ref()),
+            tls.dialer(),
             published.clone(),
             handshake,
             store,
@@ -133,8 +134,8 @@ impl Server {
             sender.clone(),
         );
         let finder = mesh.discovery_handle();
-        let clients = listening.clients;
-        let tunnels = serve_native_clients(clients, &published, &sender, for_natives, &tls);
+        let tunnels =
+            serve_native_clients(listening.clients, &published, &sender, for_natives, &tls);
 
         let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();
         let (registry, metrics) = build_metrics(&sender, &listening.operator_certs);
@@ -164,10 +165,10 @@ impl Server {
         check_with_other_servers(settings, config, &secrets, &tls).await?;
 
         let is_new = recovered.promised == Ballot::ZERO && recovered.decided == Slot::default();
-        let (origin, now) = (initial_state(genesis), clock::now());
-        let node = Node::boot(config, origin, recovered, restored, &secrets, seed, now);
+        let node = boot_node(config, genesis, recovered, restored, &secrets, seed);
         let node = configure_node(node, &published, &tls);
-        let (disk_counters, log) = (disk.counter_reader(), FileLog::new(disk, keeper));
+        let disk_counters = disk.counter_reader();
+        let log = FileLog::new(disk, keeper);
         let host = Host::new(node, log, mesh, inbox, host_options(config, metrics));
         let host = host.with_publisher(publisher).with_history(history_thread);
         spawn_member_discovery(settings, &tls, finder, &sender, host.status(), is_new);
@@ -287,12 +288,28 @@ fn snapshot_path_resolver(data: PathBuf) -> SnapshotPath {
     Box::new(move |id| SnapshotFiles::path_in(&data, id))
 }
 
-/// The initial state of the cluster, for a node without a log.
-fn initial_state(genesis: SharedConfig) -> node::InitialState {
-    node::InitialState {
+fn boot_node(
+    config: &Config,
+    genesis: SharedConfig,
+    recovered: RecoveredState,
+    restored: Option<RestoredSnapshot>,
+    secrets: &Secrets,
+    seed: Seed,
+) -> Node {
+    // Only a node without a log begins with this.
+    let origin = node::InitialState {
         genesis,
         fence_floor: Fence::floor_at(clock::since_1970()),
-    }
+    };
+    Node::boot(
+        config,
+        origin,
+        recovered,
+        restored,
+        secrets,
+        seed,
+        clock::now(),
+    )
 }
 
 /// Determines the owner of the data directory, or creates one. Meanwhile clients can connect if the
@@ -409,9 +426,13 @@ fn spawn_member_discovery(
     let home = is_home.then(|| finder.cluster());
     let is_restored = matches!(settings.origin, ClusterSource::Restore(_));
     for name in addresses.iter().filter(|_| !is_new || is_restored) {
-        let at = (dialer.clone(), name.clone());
-        let is_foreign =
-            first_start::poll_for_successor_cluster(at, home, finder.clone(), status.clone());
+        let is_foreign = first_start::poll_for_successor_cluster(
+            dialer.clone(),
+            name.clone(),
+            home,
+            finder.clone(),
+            status.clone(),
+        );
         let dir = settings.data.clone();
         let stop = first_start::stop_if_invited_by(name.clone(), proof.clone(), dir, node.clone());
         drop(spawn(async move {
@@ -420,9 +441,8 @@ fn spawn_member_discovery(
             }
         }));
     }
-    let at = (dialer, addresses);
     drop(spawn(moved_member_discovery::discover_members(
-        at, finder, status,
+        dialer, addresses, finder, status,
     )));
 }
 
@@ -612,7 +632,8 @@ fn build_peer_admission(
     boot: Boot,
 ) -> Result<(PeerHandshake, StorePeers), StartError> {
     let own = disk.superblock().map(|block| block.identity);
-    let (own, data) = (own.unwrap_or_default(), settings.data.clone());
+    let own = own.unwrap_or_default();
+    let data = settings.data.clone();
     let mut handshake = PeerHandshake::new(config.clone(), own.incarnation, boot);
     for (node, incarnation) in peers_file::load_or_create_peers_file(&data, own, true)? {
         handshake.restore_incarnation(node, incarnation, Boot::new(0));
@@ -633,8 +654,13 @@ fn known_peer_addresses(settings: &Settings, newest: Option<&SharedConfig>) -> P
     let mut contacts = PeerAddresses::default();
     // A restore numbers the servers anew, so then the list adds only unknown addresses.
     let cluster = settings.origin.listed_members().map(Config::cluster);
-    let is_restored = newest.is_some_and(|it| Some(it.cluster()) != cluster);
-    let is_useful = |one: &&Member| !is_restored || known.iter().all(|it| it.peer != one.peer);
+    let is_restored = newest.is_some_and(|shared| Some(shared.cluster()) != cluster);
+    let is_useful = |one: &&Member| {
+        !is_restored
+            || known
+                .iter()
+                .all(|known_member| known_member.peer != one.peer)
+    };
     for member in listed.iter().filter(is_useful).chain(known) {
         contacts.add(member.node, member.peer.clone());
     }

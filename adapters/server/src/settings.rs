@@ -290,7 +290,8 @@ impl Settings {
     ///
     /// The address is not suitable. The text says why.
     pub fn from_address(
-        (listen, advertise): (&Address, Option<&str>),
+        listen: &Address,
+        advertise: Option<&str>,
         origin: ClusterSource,
         data: PathBuf,
         token_key: TokenKeyLocation,
@@ -347,7 +348,8 @@ impl Settings {
         let own = || TokenKeyLocation::in_data_dir(data);
         let shared = |path: &Path| TokenKeyLocation::Shared(path.to_owned());
         let config = config.expect("one to nine members, and this is one of them");
-        let (member, token_key) = (local_member(&config), token_key.map_or_else(own, shared));
+        let member = local_member(&config);
+        let token_key = token_key.map_or_else(own, shared);
         Self::new(
             ClusterSource::Dev(config.into()),
             member,

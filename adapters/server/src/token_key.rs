@@ -160,7 +160,7 @@ pub async fn fetch_server_key_id(
     let request = HttpRequest::get("/.well-known/jwks.json");
     let answer = clock::timeout(
         ANSWER_TIMEOUT,
-        send_to_address(dialer, (address, name), &request),
+        send_to_address(dialer, address, name, &request),
     );
     let (status, keys) = match answer.await? {
         Err(error) if is_other_cluster_error(&error) => return Some(String::new()),
@@ -278,10 +278,8 @@ pub(crate) fn parse(text: &str) -> Result<Secrets, KeyParseError> {
         [] => Err(KeyParseError::Empty),
         [only] => first(only).map(Secrets::new),
         [one, (line, text)] => {
-            let (one, two) = (
-                first(one)?,
-                parse_second_key(text).ok_or(KeyParseError::InvalidSecond(line))?,
-            );
+            let one = first(one)?;
+            let two = parse_second_key(text).ok_or(KeyParseError::InvalidSecond(line))?;
             match one == two.1 {
                 true => Err(KeyParseError::Duplicate),
                 false => Ok(Secrets::new(one).with_second_key(two.0, two.1)),
@@ -375,7 +373,8 @@ impl RotationStep {
 /// Replaces the content of the file. If `path` is a link, this changes the file behind it.
 fn replace_file(path: &Path, secrets: &Secrets) -> io::Result<()> {
     let path = &path.canonicalize()?;
-    let (before, unfinished) = (fs::metadata(path)?, temp_path(path)?);
+    let before = fs::metadata(path)?;
+    let unfinished = temp_path(path)?;
     let written = write_new_file(&unfinished, secrets)
         .and_then(|()| fs::metadata(&unfinished))
         // The systemd unit forbids this call, even if it changes nothing.

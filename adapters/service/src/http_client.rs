@@ -141,8 +141,8 @@ impl Http {
         let api_key = self.api_key.as_ref().map(|key| &*key.0);
         let request = HttpRequest { api_key, ..request };
         let until = clock::now().plus(timeout);
-        let (mut outcome, mut reason) =
-            (Outcome::NotApplied, "no server answered in time".to_owned());
+        let mut outcome = Outcome::NotApplied;
+        let mut reason = "no server answered in time".to_owned();
         for attempt in 1.. {
             let at = self.current.load(Ordering::Relaxed) % self.servers.len();
             let left = until.since(clock::now());
@@ -189,7 +189,8 @@ impl Http {
     /// The position after the events of a lock so far. With `since`, first waits for an event after
     /// that position.
     async fn poll_event_position(&self, key: &Key, since: Option<&str>) -> Result<String, Error> {
-        let (lock, wait) = (percent_encode(&key.to_string()), millis(WATCH_WAIT));
+        let lock = percent_encode(&key.to_string());
+        let wait = millis(WATCH_WAIT);
         let path = match since {
             None => format!("/v1/events?lock={lock}&limit=1"),
             Some(since) => format!("/v1/events?lock={lock}&since={since}&wait={wait}"),
@@ -265,7 +266,8 @@ impl LockService for Http {
         } else {
             form.push(("mode", claim.mode.name()));
         }
-        let (path, key) = (lock_url_path(&claim.key), new_idempotency_key()?);
+        let path = lock_url_path(&claim.key);
+        let key = new_idempotency_key()?;
         let mut request = build_request("POST", &path, &form);
         request.idempotency_key = Some(&key);
         let document = self
@@ -305,7 +307,8 @@ impl LockService for Http {
     }
 
     async fn verify(&self, grant: Verify) -> Result<Verdict, Error> {
-        let (fence, key) = (grant.fence, grant.bound);
+        let fence = grant.fence;
+        let key = grant.bound;
         let text = |token| TokenText { fence, token, key }.to_string();
         let token = grant.token.map(text);
         let fence = fence.to_string();

@@ -181,7 +181,8 @@ impl LockService for Memory {
         {
             return Err(Error::BadProof);
         }
-        let (key, fence) = (&grant.key, grant.fence);
+        let key = &grant.key;
+        let fence = grant.fence;
         let verdict = query::verify_fence(&state.machine, ZONE, key, fence, state.now);
         Ok(Verdict::from(&verdict))
     }

@@ -101,7 +101,7 @@ fn convert_client_error(error: &ClientError) -> Error {
     let text = error.to_string();
     if let Some(no) = error.rejection() {
         // A waiting claim for which the lock is kept has no fence, and is no holder.
-        let holders = no.by.iter().filter(|it| it.fence.get() != 0);
+        let holders = no.by.iter().filter(|blocker| blocker.fence.get() != 0);
         let by = holders.map(Holder::from).collect();
         let code = codes::by_number(no.code);
         // The outcome is worse than the code says: the request may have taken effect at another

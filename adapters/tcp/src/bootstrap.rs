@@ -62,7 +62,8 @@ pub enum BootstrapError {
 ///
 /// See [`BootstrapError`].
 pub async fn bootstrap_cluster(
-    (listener, dialer): (&Listener, Dialer),
+    listener: &Listener,
+    dialer: Dialer,
     bootstrap: Bootstrap,
     mut keep: impl FnMut(&BootstrapRecord) -> io::Result<()>,
     waits: &watch::Sender<String>,

@@ -96,7 +96,8 @@ impl Mesh {
     /// `sender`. `contacts` has additional addresses of members, and `store` records their data
     /// directories.
     pub fn start(
-        (contacts, dialer): (PeerAddresses, Dialer),
+        contacts: PeerAddresses,
+        dialer: Dialer,
         published: PublishedConfig,
         handshake: PeerHandshake,
         store: StorePeers,
@@ -235,7 +236,8 @@ impl MeshState {
     /// Closes the connections of former members, and of peers that do not know the stored level. They
     /// learn the reason when they connect again.
     fn close_obsolete_links(&self) {
-        let (config, level) = (self.published.current(), self.published.stored_level());
+        let config = self.published.current();
+        let level = self.published.stored_level();
         for (peer, link) in &*lock(&self.links) {
             if !config.may_be_peer(*peer) || link.hello.check_level(level).is_err() {
                 link.writer.close();
@@ -398,7 +400,8 @@ impl MeshState {
         };
         let mut admitted = self.admit_peer(&hello).await?;
         if admitted.is_ok() && hello.node != peer {
-            let (expected, found) = (hello.node, peer);
+            let expected = hello.node;
+            let found = peer;
             admitted = Err(HelloRefusal::NotMe { expected, found });
         }
         if let Err(refusal) = admitted {
@@ -434,14 +437,16 @@ impl MeshState {
             return LinkError::RefusedByPeer { by, refusal };
         }
         self.add_peer_address(by.from, address);
-        let (expected, found) = (by.from, peer);
+        let expected = by.from;
+        let found = peer;
         let refusal = HelloRefusal::NotMe { expected, found };
         LinkError::RefusedByPeer { by, refusal }
     }
 
     /// Passes the messages of the peer to the node until the connection ends.
     async fn run_link(&self, link: HandshakenLink) -> LinkError {
-        let (hello, caller) = (link.hello, link.stream.peer_identity().clone());
+        let hello = link.hello;
+        let caller = link.stream.peer_identity().clone();
         let peer = hello.node;
         // The level may have been stored since the peer was admitted.
         if let Err(refusal) = hello.check_level(self.published.stored_level()) {
@@ -500,7 +505,8 @@ impl MeshState {
     /// The latest connection to a peer replaces the previous one. The peer has opened it, and knows
     /// better whether the previous one still works.
     fn register_link(&self, hello: Hello, header: FrameHeader, writer: WriteEnd) -> u64 {
-        let (peer, mut links) = (hello.node, lock(&self.links));
+        let peer = hello.node;
+        let mut links = lock(&self.links);
         let generation = links.get(&peer).map_or(1, |link| link.generation + 1);
         let link = PeerLink {
             generation,

@@ -472,7 +472,7 @@ impl NativeConnection {
 /// already.
 fn set_default_holder(request: &mut Request, from: IpAddr) {
     request.from = Some(from);
-    if let ClientRequest::Acquire(acquire) = &mut request.ask
+    if let ClientRequest::Acquire(acquire) = &mut request.body
         && acquire.holder.is_empty()
         && request.principal == Principal::Local
         && !matches!(request.client, RetryIdentity::Session { .. })

@@ -247,7 +247,10 @@ impl TraceId {
             let is_hex = part.len() == digits && part.bytes().all(is_digit);
             u128::from_str_radix(part, 16).ok().filter(|_| is_hex)
         };
-        let (version, trace, parent, _flags) = (hex(2)?, hex(32)?, hex(16)?, hex(2)?);
+        let version = hex(2)?;
+        let trace = hex(32)?;
+        let parent = hex(16)?;
+        let _flags = hex(2)?;
         // A later version may have more fields, after another dash.
         let has_end = version > 0 || parts.next().is_none();
         let is_one = version < 0xff && parent != 0 && has_end;

@@ -101,7 +101,8 @@ impl<'a> RawPair<'a> {
 
     /// A pair with a string. Name and text have no zero byte, or are escaped.
     pub(crate) const fn from_text(name: &'a str, value: &'a [u8]) -> Self {
-        let (name, tag) = (name.as_bytes(), STRING);
+        let name = name.as_bytes();
+        let tag = STRING;
         Self { name, tag, value }
     }
 

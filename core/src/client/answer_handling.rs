@@ -163,11 +163,7 @@ impl Client {
         self.schedule_wake(self.now.plus(self.settings.attempt_timeout()));
     }
 
-    fn release_abandoned_grant(
-        &mut self,
-        request: &ClientRequest,
-        (grant, token): (&Grant, Token),
-    ) {
+    fn release_abandoned_grant(&mut self, request: &ClientRequest, grant: &Grant, token: Token) {
         // A caller that gave up a conversion holds neither the old nor the new grant.
         if let ClientRequest::Convert(convert) = request {
             drop(self.mark_grant_lost(convert.fence, Loss::Converted));
@@ -184,7 +180,7 @@ impl Client {
             contents, tokens, ..
         } = &reply
         {
-            self.adopt_resumed_grants(sent, (contents, tokens));
+            self.adopt_resumed_grants(sent, contents, tokens);
         }
         if let ServerMessage::Resumed { .. } = reply {
             return self.on_session_resumed();
@@ -209,24 +205,24 @@ impl Client {
                 self.session.keep_alive = None;
                 self.on_session_kept_alive(sent, *ttl_ms, taken);
             }
-            (Answer::Renewed { .. }, _) => self.on_renewed((id, pending.purpose), sent, reply),
+            (Answer::Renewed { .. }, _) => self.on_renewed(id, pending.purpose, sent, reply),
             (Answer::Granted(grant), Some(token)) => match pending.purpose {
                 RequestPurpose::Call(_) if pending.options.by_proof => {
                     self.finish_request(pending.purpose, Ok(reply))
                 }
                 RequestPurpose::Call(call) => {
-                    let granted = (&grant.clone(), token);
+                    let granted = grant.clone();
                     if let ClientRequest::Convert(convert) = &pending.request {
-                        return self.on_converted((convert.fence, call), granted, reply);
+                        return self.on_converted(convert.fence, call, &granted, token, reply);
                     }
-                    self.on_granted(sent, (call, pending.options.renew), granted, reply);
+                    self.on_granted(sent, call, pending.options.renew, &granted, token, reply);
                 }
                 RequestPurpose::Background
                 | RequestPurpose::Open
                 | RequestPurpose::Resume
                 | RequestPurpose::KeepAlive
                 | RequestPurpose::Renewal(_) => {
-                    self.release_abandoned_grant(&pending.request, (grant, token));
+                    self.release_abandoned_grant(&pending.request, grant, token);
                 }
             },
             (Answer::SessionClosed { session }, _) => {
@@ -239,7 +235,8 @@ impl Client {
 
     fn on_renewed(
         &mut self,
-        (id, kind): (RequestId, RequestPurpose),
+        id: RequestId,
+        kind: RequestPurpose,
         sent: HostTime,
         reply: ServerMessage,
     ) {
@@ -259,7 +256,7 @@ impl Client {
         };
         self.finish_request(kind, Ok(reply));
         if self.finish_renewal(fence, id) {
-            self.extend_lease(sent, fence, (ttl_ms, revoked_ms), renewal);
+            self.extend_lease(sent, fence, ttl_ms, revoked_ms, renewal);
         }
     }
 
@@ -297,7 +294,8 @@ impl Client {
         let code = no.code;
         let later = is_retryable_code(code);
         // A refusal about an earlier session says nothing about the current one.
-        let (of, current) = (pending.session(), self.session.id());
+        let of = pending.session();
+        let current = self.session.id();
         let is_of_current = current.is_some() && (of.is_none() || of == current);
         let gone = code == codes::SESSION_GONE.number && is_of_current;
         let is_from_log = no.slot.is_some() && code != codes::LATE.number;

@@ -53,7 +53,7 @@ impl ConfiguredAddresses {
     fn distinct_indexes(&self) -> impl Iterator<Item = usize> {
         let first = self.addresses().map(|address| self.index_of(address));
         let first = first.enumerate();
-        first.filter_map(|(index, first)| first.filter(|it| *it == index))
+        first.filter_map(|(index, first)| first.filter(|first| *first == index))
     }
 
     fn index_of(&self, address: &str) -> Option<usize> {
@@ -67,7 +67,7 @@ impl ConfiguredAddresses {
     /// The endpoint that is this text, or has it as an address.
     pub(super) fn endpoint_of(&self, address: &str) -> Option<&String> {
         let mut entries = self.entries.iter();
-        let entry = entries.find(|it| it.address == address || it.endpoint == address)?;
+        let entry = entries.find(|entry| entry.address == address || entry.endpoint == address)?;
         Some(&entry.endpoint)
     }
 
@@ -82,7 +82,7 @@ impl ConfiguredAddresses {
 
     pub(super) fn advance(&mut self) -> Target {
         let current = self.index_of(&self.current().address);
-        let next = self.distinct_indexes().find(|it| Some(*it) > current);
+        let next = self.distinct_indexes().find(|index| Some(*index) > current);
         self.cursor = next.unwrap_or(0);
         self.current()
     }
@@ -95,14 +95,23 @@ impl ConfiguredAddresses {
     /// Replaces the addresses of an endpoint. Those that stay keep their order, so that a round
     /// reaches each one even if the name server rotates them.
     pub(super) fn resolve(&mut self, endpoint: &str, mut addresses: Vec<String>) {
-        let start = self.entries.iter().position(|it| it.endpoint == endpoint);
+        let start = self
+            .entries
+            .iter()
+            .position(|entry| entry.endpoint == endpoint);
         let Some(start) = start.filter(|_| !addresses.is_empty()) else {
             return;
         };
         let current = self.current().address;
-        let old = self.entries.extract_if(.., |it| it.endpoint == endpoint);
+        let old = self
+            .entries
+            .extract_if(.., |entry| entry.endpoint == endpoint);
         let old: Vec<String> = old.map(|entry| entry.address).collect();
-        addresses.sort_by_key(|new| old.iter().position(|it| it == new).unwrap_or(old.len()));
+        addresses.sort_by_key(|new| {
+            old.iter()
+                .position(|known| known == new)
+                .unwrap_or(old.len())
+        });
         let entries = addresses.into_iter().map(|address| Entry {
             endpoint: endpoint.into(),
             address,

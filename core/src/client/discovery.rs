@@ -99,7 +99,10 @@ impl Client {
     /// Begins with the members that an earlier client with the same settings has learned, and at the
     /// server that it has used for this zone. Call it before the first step.
     pub fn inherit_members(&mut self, members: Members) {
-        let is_expected = self.settings.cluster.is_none_or(|it| it == members.cluster);
+        let is_expected = self
+            .settings
+            .cluster
+            .is_none_or(|expected| expected == members.cluster);
         if !is_expected || self.settings.discovery == Discovery::Off {
             return;
         }
@@ -107,7 +110,7 @@ impl Client {
         self.configured.set_group(members.group);
         self.learned.learn(members.group, members.native.clone());
         let route = members.route.clone();
-        if let Some(route) = route.filter(|it| it.zone == self.settings.zone) {
+        if let Some(route) = route.filter(|route| route.zone == self.settings.zone) {
             if let Some(owner) = route.owner {
                 self.learned.learn(owner.group, owner.native);
             }
@@ -143,7 +146,11 @@ impl Client {
         if let Some(expected) = self.link.target().group {
             return group == expected && self.cluster == Some(cluster);
         }
-        if self.settings.cluster.is_some_and(|it| it != cluster) {
+        if self
+            .settings
+            .cluster
+            .is_some_and(|expected| expected != cluster)
+        {
             return false;
         }
         if self.cluster.replace(cluster) != Some(cluster) {
@@ -216,7 +223,7 @@ impl Client {
         self.learned.forget_results(|_| true);
         let probes = self
             .learned
-            .begin_probes(self.now, |_, it| Some(it) == owner);
+            .begin_probes(self.now, |_, group| Some(group) == owner);
         self.out
             .extend(probes.map(|(name, group)| Output::Probe { name, group }));
     }

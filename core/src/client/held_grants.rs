@@ -162,8 +162,10 @@ impl Client {
     pub(super) fn on_granted(
         &mut self,
         sent: HostTime,
-        (call, renew): (CallId, bool),
-        (grant, token): (&Grant, Token),
+        call: CallId,
+        renew: bool,
+        grant: &Grant,
+        token: Token,
         message: ServerMessage,
     ) {
         let now = self.now;
@@ -244,8 +246,10 @@ impl Client {
     /// Replaces a grant by the one that a conversion made of it, for the rest of its life.
     pub(super) fn on_converted(
         &mut self,
-        (old, call): (Fence, CallId),
-        (grant, token): (&Grant, Token),
+        old: Fence,
+        call: CallId,
+        grant: &Grant,
+        token: Token,
         message: ServerMessage,
     ) {
         let Some(mut hold) = self.grants.remove(&old) else {
@@ -281,7 +285,8 @@ impl Client {
         let Some(hold) = self.grants.get(&fence) else {
             return;
         };
-        let (until, news) = (self.grant_valid_until(hold), self.current_grant_event(hold));
+        let until = self.grant_valid_until(hold);
+        let news = self.current_grant_event(hold);
         let enough = match hold.lifetime {
             Lifetime::Static | Lifetime::Fixed { .. } => hold.until > now && !hold.needs_verify,
             Lifetime::Lease { .. } if hold.revoke_at.is_none() => {
@@ -369,7 +374,11 @@ impl Client {
         hold.until = until;
         self.schedule_wake(until);
         // The caller checks the last event against the clock, also after a pause of the process.
-        if let Some(hold) = self.grants.get(&fence).filter(|it| !it.is_undelivered()) {
+        if let Some(hold) = self
+            .grants
+            .get(&fence)
+            .filter(|hold| !hold.is_undelivered())
+        {
             let in_jeopardy = hold.in_jeopardy;
             self.emit_grant_event(fence, self.current_grant_event(hold));
             if in_jeopardy {
@@ -383,7 +392,8 @@ impl Client {
         &mut self,
         sent: HostTime,
         fence: Fence,
-        (ttl_ms, revoked_ms): (u64, Option<u64>),
+        ttl_ms: u64,
+        revoked_ms: Option<u64>,
         number: Option<u32>,
     ) {
         let Some(hold) = self.grants.get_mut(&fence) else {
@@ -515,7 +525,8 @@ impl Client {
                 continue;
             };
             hold.deliveries.retain(|handing| handing.call != call);
-            let (proof, counts) = (hold.proof(), hold.entries > 0);
+            let proof = hold.proof();
+            let counts = hold.entries > 0;
             if hold.entries > 1 {
                 hold.entries -= 1;
             } else {
@@ -595,7 +606,8 @@ impl Client {
         if self.now < renew_at {
             return self.schedule_wake(renew_at);
         }
-        let (proof, ttl_ms) = (hold.proof(), None);
+        let proof = hold.proof();
+        let ttl_ms = None;
         let request = if hold.needs_verify {
             ClientRequest::Read(Query::Verify(proof.into()))
         } else {

@@ -83,7 +83,7 @@ impl LatencyProbe {
         if matches!(message, ServerMessage::Hello { cluster, .. } if Some(*cluster) == self.cluster)
             && self
                 .group
-                .is_none_or(|it| Some(it) == self.connection.group().or(self.cluster))
+                .is_none_or(|expected| Some(expected) == self.connection.group().or(self.cluster))
         {
             // The cheapest read that needs a majority: no claim has this ticket.
             let ticket = TicketId::default();

@@ -54,8 +54,8 @@ impl LearnedAddresses {
     pub(super) fn learn(&mut self, group: ClusterId, names: Vec<String>) {
         let mut old = core::mem::take(&mut self.entries);
         for name in names {
-            let known = old.extract_if(.., |it| it.name == name).next();
-            let known = known.filter(|it| it.group == group);
+            let known = old.extract_if(.., |entry| entry.name == name).next();
+            let known = known.filter(|entry| entry.group == group);
             self.entries.push(known.unwrap_or(Entry {
                 name,
                 group,
@@ -63,8 +63,11 @@ impl LearnedAddresses {
                 next_probe_at: HostTime::ZERO,
             }));
         }
-        let other = old.iter().map(|it| it.group).find(|it| *it != group);
-        old.retain(|it| Some(it.group) == other);
+        let other = old
+            .iter()
+            .map(|entry| entry.group)
+            .find(|known| *known != group);
+        old.retain(|entry| Some(entry.group) == other);
         self.entries.extend(old);
     }
 
@@ -75,8 +78,10 @@ impl LearnedAddresses {
         now: HostTime,
         is_wanted: impl Fn(&str, ClusterId) -> bool,
     ) -> impl Iterator<Item = (String, ClusterId)> {
-        let is_due = move |it: &&mut Entry| {
-            it.check == Check::Unchecked && now >= it.next_probe_at && is_wanted(&it.name, it.group)
+        let is_due = move |entry: &&mut Entry| {
+            entry.check == Check::Unchecked
+                && now >= entry.next_probe_at
+                && is_wanted(&entry.name, entry.group)
         };
         self.entries.iter_mut().filter(is_due).map(move |entry| {
             entry.check = Check::Probing;
@@ -87,7 +92,9 @@ impl LearnedAddresses {
 
     pub(super) fn on_probed(&mut self, name: &str, reached: Option<String>) {
         let mut entries = self.entries.iter_mut();
-        if let Some(entry) = entries.find(|it| it.name == name && it.check == Check::Probing) {
+        if let Some(entry) =
+            entries.find(|entry| entry.name == name && entry.check == Check::Probing)
+        {
             entry.check = reached.map_or(Check::Unchecked, Check::Reached);
         }
     }
@@ -109,7 +116,7 @@ impl LearnedAddresses {
     /// The first confirmed address of a group, once the probes of those before it have ended.
     pub(super) fn first_reached(&self, group: ClusterId) -> Option<Target> {
         let mut entries = self.entries.iter();
-        let first = entries.find(|it| it.group == group && it.check != Check::Unchecked);
+        let first = entries.find(|entry| entry.group == group && entry.check != Check::Unchecked);
         first?.target()
     }
 }

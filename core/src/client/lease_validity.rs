@@ -17,7 +17,8 @@ const MILLION: u64 = 1_000_000;
 pub fn safe_ttl(ttl: Duration) -> Duration {
     let nanos = u64::try_from(ttl.as_nanos()).unwrap_or(u64::MAX);
     // Rounds down, in an order that neither overflows nor loses a millionth.
-    let (millions, rest) = (nanos / MILLION, nanos % MILLION);
+    let millions = nanos / MILLION;
+    let rest = nanos % MILLION;
     let part = MILLION - 2 * DRIFT_PPM;
     Duration::from_nanos(millions * part + rest * part / MILLION)
 }

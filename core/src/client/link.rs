@@ -172,7 +172,10 @@ impl Client {
     pub fn has_work_in_progress(&self) -> bool {
         !self.grants.is_empty()
             || self.session.open.is_some()
-            || self.pending.values().any(|it| it.first_sent.is_some())
+            || self
+                .pending
+                .values()
+                .any(|pending| pending.first_sent.is_some())
     }
 
     pub(super) fn on_connected(&mut self, link: LinkId) {

@@ -108,7 +108,7 @@ impl Client {
 
     /// The configured addresses, and the one that the client uses.
     pub fn addresses_to_measure(&self) -> Vec<String> {
-        let own = Some(&self.link.target().address).filter(|it| !self.configured.has_address(it));
+        let own = Some(&self.link.target().address).filter(|own| !self.configured.has_address(own));
         self.configured.addresses().chain(own).cloned().collect()
     }
 
@@ -147,7 +147,7 @@ impl Client {
         else {
             return;
         };
-        let is_waiting = self.pending.values().any(|it| it.is_queued);
+        let is_waiting = self.pending.values().any(|pending| pending.is_queued);
         if is_waiting || !self.can_skip_renewals_until(self.now.plus(SLACK)) {
             self.nearest.poll_at = self.now.plus(MOVE_POLL_INTERVAL);
             return;

@@ -128,7 +128,7 @@ impl Client {
                 )
             }
             ClientCall::SkipWait { newer } => {
-                let mut tickets = self.pending.values().filter_map(|it| it.ticket);
+                let mut tickets = self.pending.values().filter_map(|pending| pending.ticket);
                 let only = tickets.next().filter(|_| tickets.next().is_none());
                 let ticket = only.ok_or(Failed::Invalid("exactly one claim must be waiting"))?;
                 terms.needs_dedup = true; // only its session can end a session's wait
@@ -441,7 +441,8 @@ impl Client {
         let Some(pending) = self.pending.get_mut(&id) else {
             return;
         };
-        let (kind, aside) = (pending.purpose, pending.options.transferred.take());
+        let kind = pending.purpose;
+        let aside = pending.options.transferred.take();
         let failed = pending.timeout_error(true);
         self.release_in_doubt_transfer(aside);
         self.finish_request(kind, Err(failed));
@@ -479,7 +480,8 @@ impl Client {
     }
 
     pub(super) fn tick_calls(&mut self) {
-        let (mut over, mut again) = (Vec::new(), Vec::new());
+        let mut over = Vec::new();
+        let mut again = Vec::new();
         let mut wake = HostTime::MAX;
         let mut is_silent = false;
         let share = self.settings.attempt_timeout();
@@ -527,7 +529,8 @@ impl Client {
             pending.deadline = deadline;
             return self.schedule_wake(deadline);
         }
-        let (kind, may_be_done) = (pending.purpose, pending.may_have_applied());
+        let kind = pending.purpose;
+        let may_be_done = pending.may_have_applied();
         let goes_on = pending.is_release() || pending.is_claim() && may_be_done;
         match pending.options.transferred.take() {
             Some(hold) if !may_be_done => self.on_transfer_refused(*hold),
@@ -629,7 +632,9 @@ fn find_invalid_argument(client_call: &ClientCall) -> Option<&'static str> {
             Some("the value is longer than 4 KiB")
         } else if acquire.delay_ms > LOCK_DELAY_MS_MAX {
             Some("the lock delay is longer than 60 s")
-        } else if let Some(Err(reason)) = acquire.owner.as_ref().map(|it| check_owner_name(it)) {
+        } else if let Some(Err(reason)) =
+            acquire.owner.as_ref().map(|owner| check_owner_name(owner))
+        {
             Some(reason)
         } else if let Err(reason) = acquire.check_required_limits() {
             Some(reason)

@@ -74,10 +74,8 @@ impl Client {
         if self.pending.contains_key(&id) {
             return;
         }
-        let (was_full, oldest) = (
-            self.is_session_window_full(),
-            self.unanswered.first().copied(),
-        );
+        let was_full = self.is_session_window_full();
+        let oldest = self.unanswered.first().copied();
         if seq.is_some_and(|seq| self.unanswered.remove(&seq)) {
             self.may_send |= was_full && self.unanswered.first().copied() != oldest;
         }

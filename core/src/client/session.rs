@@ -374,7 +374,8 @@ impl Client {
         {
             return;
         }
-        let (session, keep_at) = (open.id, open.keep_alive_at);
+        let session = open.id;
+        let keep_at = open.keep_alive_at;
         if self.now >= keep_at {
             self.start_internal_request(
                 RequestPurpose::KeepAlive,

@@ -214,7 +214,7 @@ impl World {
     fn open_requests(&self, is_it: impl Fn(&ClientRequest) -> bool) -> Vec<IncomingRequest> {
         let incoming = self.requests.iter();
         incoming
-            .filter(|incoming| is_it(&incoming.request.ask))
+            .filter(|incoming| is_it(&incoming.request.body))
             .cloned()
             .collect()
     }
@@ -223,10 +223,10 @@ impl World {
     /// alive.
     fn answer_keep_alives(&mut self) {
         let is_resume = |incoming: &IncomingRequest| {
-            matches!(incoming.request.ask, ClientRequest::Resume { .. })
+            matches!(incoming.request.body, ClientRequest::Resume { .. })
         };
         let is_keep_alive = |incoming: &IncomingRequest| {
-            matches!(incoming.request.ask, ClientRequest::KeepAlive { .. })
+            matches!(incoming.request.body, ClientRequest::KeepAlive { .. })
         };
         while let Some(at) = self
             .requests

@@ -170,7 +170,7 @@ impl Client {
         if self
             .pending
             .get(&id)
-            .is_some_and(|it| it.deadline <= self.now)
+            .is_some_and(|pending| pending.deadline <= self.now)
         {
             self.time_out_request(id); // a release goes on without its caller
         }
@@ -227,7 +227,11 @@ impl Client {
 
     /// Makes queued calls pending requests, so that they fail with the others.
     pub(super) fn dequeue_failing(&mut self, fails: impl Fn(&PendingRequest) -> bool) {
-        for ((_, id), queued) in self.turns.queue.extract_if(.., |_, it| fails(&it.pending)) {
+        for ((_, id), queued) in self
+            .turns
+            .queue
+            .extract_if(.., |_, waiting| fails(&waiting.pending))
+        {
             self.pending.insert(id, queued.pending);
         }
     }

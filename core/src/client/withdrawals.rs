@@ -53,9 +53,9 @@ impl Client {
     /// Begins to withdraw a claim that was given up. Returns false if servers do not know it by its
     /// id alone.
     pub(super) fn withdraw(&mut self, claim: RequestId) -> bool {
-        let is_known_by_id = |it: &&mut PendingRequest| {
-            matches!(it.request, ClientRequest::Acquire(_))
-                && matches!(it.identity, Some(RetryIdentity::Key(_)))
+        let is_known_by_id = |pending: &&mut PendingRequest| {
+            matches!(pending.request, ClientRequest::Acquire(_))
+                && matches!(pending.identity, Some(RetryIdentity::Key(_)))
                 && self.settings.key.is_none()
         };
         let Some(pending) = self.pending.get_mut(&claim).filter(is_known_by_id) else {
@@ -128,8 +128,8 @@ impl Client {
         self.withdrawals.is_served = false;
         let open = self
             .pending
-            .extract_if(.., |_, it| it.withdrawn_claim().is_some());
-        for claim in open.filter_map(|(_, it)| it.withdrawn_claim()) {
+            .extract_if(.., |_, pending| pending.withdrawn_claim().is_some());
+        for claim in open.filter_map(|(_, pending)| pending.withdrawn_claim()) {
             self.withdrawals.put_back(claim);
         }
     }

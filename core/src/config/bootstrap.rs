@@ -144,11 +144,13 @@ impl BootstrapRecord {
             return Err(length);
         }
         let mut rest = bytes;
-        let (found, expected) = (rest.get_u64_le(), hash64(rest));
+        let found = rest.get_u64_le();
+        let expected = hash64(rest);
         if found != expected {
             return Err(RecordError::Checksum { expected, found });
         }
-        let (list, incarnation) = (rest.get_u64_le(), Incarnation::new(rest.get_u64_le()));
+        let list = rest.get_u64_le();
+        let incarnation = Incarnation::new(rest.get_u64_le());
         let mut pairs = Vec::new();
         while rest.has_remaining() {
             let node = NodeId::new(rest.get_u64_le());
@@ -414,10 +416,8 @@ impl Bootstrap {
                 BootstrapStage::Alone | BootstrapStage::Agreed(_) => Ok(message),
             };
         };
-        let (expected, found) = (
-            founders.incarnation_of(peer).unwrap_or_default(),
-            message.incarnation,
-        );
+        let expected = founders.incarnation_of(peer).unwrap_or_default();
+        let found = message.incarnation;
         if expected != found {
             return Err(BootstrapObstacle::Incarnation { expected, found });
         }

@@ -67,8 +67,8 @@ impl SharedConfig {
         let exceeded = self
             .bounds_at(level)
             .into_iter()
-            .find(|it| it.used > it.max);
-        exceeded.map_or(Ok(()), |it| Err(it.conflict))
+            .find(|bound| bound.used > bound.max);
+        exceeded.map_or(Ok(()), |bound| Err(bound.conflict))
     }
 
     /// The level from which a group can copy the users and zones, if that is 6 or more.

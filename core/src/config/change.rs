@@ -263,7 +263,7 @@ pub struct Invite {
 #[derive(Clone, Debug, Eq, PartialEq, Serialize, Deserialize)]
 pub struct AppliedChange {
     /// The version that the change produced.
-    pub mark: ConfigVersion,
+    pub config_version: ConfigVersion,
     /// The agreed time of the change.
     pub stamp: ClusterTime,
     /// The name of its author, for people. May be empty.
@@ -472,9 +472,9 @@ impl SharedConfig {
         let mut before = is_whole.then_some(ChangeId::new(0));
         for past in &self.history {
             if before == Some(expect) && past.by == by && past.change == *change {
-                return Some(past.mark);
+                return Some(past.config_version);
             }
-            before = Some(past.mark.change);
+            before = Some(past.config_version.change);
         }
         None
     }
@@ -547,7 +547,7 @@ impl SharedConfig {
         };
         let hash = self.hash_after(before, stamp, by);
         self.history.push_back(AppliedChange {
-            mark: ConfigVersion { change: id, hash },
+            config_version: ConfigVersion { change: id, hash },
             stamp,
             by: by.into(),
             change,
@@ -705,7 +705,10 @@ impl SharedConfig {
             return Ok(());
         }
         self.draining.insert(node);
-        let voters = self.members.iter().filter(|it| it.role == Role::Voter);
+        let voters = self
+            .members
+            .iter()
+            .filter(|member| member.role == Role::Voter);
         self.check_has_undrained_leader(voters.map(|member| member.node))?;
         self.check_planned_membership()
     }

@@ -230,7 +230,9 @@ impl Directory {
 
     /// The name of a group.
     pub fn name_of(&self, group: ServerGroupId) -> &str {
-        self.groups.get(&group).map_or(HOME_NAME, |it| &it.name)
+        self.groups
+            .get(&group)
+            .map_or(HOME_NAME, |known| &known.name)
     }
 
     /// The servers of another group that take clients.
@@ -246,8 +248,11 @@ impl Directory {
 
     /// The group that is invited with this secret, and has not started.
     pub fn invited_group(&self, secret_hash: &[u8; 32]) -> Option<ServerGroupId> {
-        let has_secret =
-            |it: &ServerGroup| it.invite.is_some_and(|it| it.secret_hash == *secret_hash);
+        let has_secret = |group: &ServerGroup| {
+            group
+                .invite
+                .is_some_and(|invite| invite.secret_hash == *secret_hash)
+        };
         let found = self.groups.iter().find(|(_, group)| has_secret(group));
         found.map(|(id, _)| *id)
     }
@@ -255,10 +260,13 @@ impl Directory {
     /// How far a group has come.
     pub fn stage_of(&self, id: ServerGroupId) -> GroupStage {
         let group = self.groups.get(&id);
-        if group.is_some_and(|it| it.first_heir.is_some()) {
+        if group.is_some_and(|group| group.first_heir.is_some()) {
             return GroupStage::Forgotten;
         }
-        if self.running_move().is_some_and(|it| it.plan.target == id) {
+        if self
+            .running_move()
+            .is_some_and(|zone_move| zone_move.plan.target == id)
+        {
             return GroupStage::Receiving;
         }
         match group.and_then(|group| Some((group.invite?, group.servers.len()))) {
@@ -297,7 +305,7 @@ impl Directory {
 
     /// Adds or replaces a group. The source of a move knows of its commit before home does.
     fn set_group(&mut self, id: ServerGroupId, mut group: ServerGroup) {
-        let known = self.groups.get(&id).and_then(|it| it.founded_by);
+        let known = self.groups.get(&id).and_then(|group| group.founded_by);
         group.founded_by = group.founded_by.or(known);
         self.groups.insert(id, group);
     }
@@ -350,12 +358,13 @@ impl Directory {
         }
         let mut owners = self.owners.iter();
         let is_other = |group: &ServerGroupId| *group != ServerGroupId::HOME && is_listed(group);
-        let has_owners = owners.all(|(zone, it)| is_zone(*zone) && is_other(&it.group));
-        self.last_move().map_or(Ok(()), |it| it.plan.check())?;
+        let has_owners = owners.all(|(zone, owner)| is_zone(*zone) && is_other(&owner.group));
+        self.last_move()
+            .map_or(Ok(()), |zone_move| zone_move.plan.check())?;
         let mut moving = self
             .running_move()
             .into_iter()
-            .flat_map(|it| &it.plan.zones);
+            .flat_map(|zone_move| &zone_move.plan.zones);
         (has_owners && moving.all(|zone| is_zone(*zone)))
             .then_some(())
             .ok_or("the directory names a zone or a group that does not exist")

@@ -168,9 +168,9 @@ impl SharedConfig {
 
     /// The members to which `role` gives a role, each with that role.
     fn seats_by_role(&self, role: impl Fn(&Member) -> Option<Role>) -> Vec<Seat> {
-        let seat = |it: &Member| {
-            role(it).map(|role| Seat {
-                node: it.node,
+        let seat = |member: &Member| {
+            role(member).map(|role| Seat {
+                node: member.node,
                 role,
             })
         };
@@ -190,7 +190,10 @@ impl SharedConfig {
                 matches!(member.next, Some(PlannedRole::Become(role)) if role != Role::Observer);
             will_vote && !member.is_voter()
         };
-        self.members.iter().filter(awaits_vote).map(|it| it.node)
+        self.members
+            .iter()
+            .filter(awaits_vote)
+            .map(|member| member.node)
     }
 
     /// The voters of the next epoch, if they are to change and can change. New members are included
@@ -372,7 +375,7 @@ impl SharedConfig {
             Some(PlannedRole::Become(role) | PlannedRole::Ask(role)) => role != Role::Observer,
             Some(PlannedRole::Leave | PlannedRole::MakeRoomFor(_)) | None => member.is_voter(),
         };
-        let coming = self.members.iter().filter(counts).map(|it| it.node);
+        let coming = self.members.iter().filter(counts).map(|member| member.node);
         let coming: Vec<NodeId> = coming.collect();
         for member in &mut self.members {
             if matches!(member.next, Some(PlannedRole::MakeRoomFor(node)) if !coming.contains(&node))

@@ -386,7 +386,10 @@ impl Rights {
             return self.rules.push(rule.clone());
         }
         self.rules.edit(|rules| {
-            for known in rules.iter_mut().filter(|it| it.eq_ignoring_quota(rule)) {
+            for known in rules
+                .iter_mut()
+                .filter(|known| known.eq_ignoring_quota(rule))
+            {
                 known.right.quota = rule.right.quota;
             }
         });

@@ -292,7 +292,7 @@ impl SharedConfig {
 
     /// The version of this configuration.
     pub fn version(&self) -> ConfigVersion {
-        let last = self.history.back().map(|past| past.mark);
+        let last = self.history.back().map(|past| past.config_version);
         last.unwrap_or(self.genesis_version())
     }
 
@@ -306,11 +306,11 @@ impl SharedConfig {
 
     /// How the configuration of version `other` relates to this one.
     pub fn relation_of(&self, other: ConfigVersion) -> ConfigRelation {
-        let mark = self.version();
-        if other == mark {
+        let config_version = self.version();
+        if other == config_version {
             return ConfigRelation::Same;
         }
-        if other.change > mark.change {
+        if other.change > config_version.change {
             return ConfigRelation::Ahead;
         }
         let is_before = |hash| {
@@ -323,11 +323,11 @@ impl SharedConfig {
         if other.change == ChangeId::new(0) {
             return is_before(self.genesis_hash);
         }
-        let known = |past: &&AppliedChange| past.mark.change == other.change;
+        let known = |past: &&AppliedChange| past.config_version.change == other.change;
         if let Some(past) = self.history.iter().find(known) {
-            return is_before(past.mark.hash);
+            return is_before(past.config_version.hash);
         }
-        let oldest = self.history.front().map(|past| past.mark.change);
+        let oldest = self.history.front().map(|past| past.config_version.change);
         let is_forgotten = self.history.len() >= CONFIG_HISTORY_MAX && oldest > Some(other.change);
         if is_forgotten {
             ConfigRelation::Behind

@@ -62,7 +62,7 @@ async fn fetch_missing_changes(
 ) -> Result<(), GroupError> {
     let directory = shared.directory();
     let lag = record_progress(node, directory.own_group(), wanted, directory.copied());
-    if lag.is_some_and(|it| it >= CHECK_INTERVAL) && is_leader(node).await {
+    if lag.is_some_and(|lag| lag >= CHECK_INTERVAL) && is_leader(node).await {
         let link = Link::to_group(node, shared, ServerGroupId::HOME);
         copy_from_home(node, &link.fetch_config().await?, HostTime::MAX).await?;
     }

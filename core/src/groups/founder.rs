@@ -142,8 +142,8 @@ impl<'a, N: Network, D: FounderDisk> Receiver<'a, N, D> {
             let answer = home.fetch_directory(GroupMessage::Founder(None)).await;
             let (http, directory) = answer.map_err(|_| FounderOutcome::JoinAgain(None))?;
             let group = directory.groups().get(&founder.group);
-            let is_as_known = group.is_some_and(|it| {
-                it.cluster() == founder.cluster && it.servers() == self.start.known.members()
+            let is_as_known = group.is_some_and(|group| {
+                group.cluster() == founder.cluster && group.servers() == self.start.known.members()
             });
             match directory.stage_of(founder.group) {
                 GroupStage::Receiving if is_as_known => {
@@ -181,8 +181,8 @@ impl<'a, N: Network, D: FounderDisk> Receiver<'a, N, D> {
             .known
             .members()
             .iter()
-            .filter(|it| it.node != self.start.node);
-        let others = others.map(|it| it.http.clone());
+            .filter(|member| member.node != self.start.node);
+        let others = others.map(|member| member.http.clone());
         let earlier = core::mem::take(&mut self.witnesses);
         self.source = without_repeats(sources);
         self.witnesses = without_repeats(home.into_iter().chain(others).chain(earlier).collect());
@@ -259,7 +259,7 @@ impl<'a, N: Network, D: FounderDisk> Receiver<'a, N, D> {
             return Ok(());
         }
         let mut others = self.start.known.members().to_vec();
-        others.retain(|it| it.node != self.start.node);
+        others.retain(|member| member.node != self.start.node);
         let probed = probe_ports(self.network, &others, &[ServerPort::Peer]).await;
         probed.map_err(|reason| {
             format!("this server can't reach another server of its group ({reason}): check that it runs, its --listen and --advertise, and firewalls")
@@ -300,7 +300,7 @@ impl<'a, N: Network, D: FounderDisk> Receiver<'a, N, D> {
     async fn download(&self, offer: &SnapshotOffer) -> Result<Machine, String> {
         let round_trip = self
             .network
-            .with_state(|it| it.contacts.round_trip(&self.source));
+            .with_state(|state| state.contacts.round_trip(&self.source));
         let server = self.link(core::slice::from_ref(&offer.http));
         let server = server.with_patience(CHUNK_PATIENCE + round_trip * 4);
         let mut restorer = self.disk.new_restorer(offer.id)?;
@@ -315,11 +315,13 @@ impl<'a, N: Network, D: FounderDisk> Receiver<'a, N, D> {
                 Err(error) => return Err(error.to_string()),
             };
             for chunk in &chunks {
-                restorer.read_chunk(chunk).map_err(|it| it.to_string())?;
+                restorer
+                    .read_chunk(chunk)
+                    .map_err(|error| error.to_string())?;
                 next += 1;
             }
             if is_last || chunks.is_empty() {
-                return restorer.finish().map_err(|it| it.to_string());
+                return restorer.finish().map_err(|error| error.to_string());
             }
         }
     }

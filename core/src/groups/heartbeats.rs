@@ -56,7 +56,7 @@ pub(super) async fn wait_for_silence(
     let until = node.now().plus(INTERVAL + LIFETIME);
     loop {
         let now = node.now();
-        let has_listened = node.with_state(|it| it.heartbeats.listen(now)) >= LIFETIME;
+        let has_listened = node.with_state(|state| state.heartbeats.listen(now)) >= LIFETIME;
         match recent_senders(node, cluster).pop() {
             None if has_listened => return Ok(()),
             Some(http) if now >= until => return Err(http),

@@ -27,7 +27,7 @@ pub async fn collect_key_usage(node: &impl OwnNode, shared: &SharedConfig) -> Co
     let at_home = shared
         .members()
         .iter()
-        .filter(|it| it.node != me && it.is_advertised());
+        .filter(|member| member.node != me && member.is_advertised());
     let running = directory
         .groups()
         .keys()

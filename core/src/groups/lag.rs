@@ -101,7 +101,7 @@ pub(super) fn record_attempt(
         let progress = state.progress.entry(id).or_default();
         let since = progress.cut_off_since.unwrap_or(asked);
         progress.cut_off_since = error.is_some().then_some(since);
-        progress.error = error.map(|it| it.to_string());
+        progress.error = error.map(|error| error.to_string());
         let lag = state.lag_of(id, now).filter(GroupLag::is_excessive)?;
         let reason = lag.error?;
         let is_reported = &mut state.progress.get_mut(&id)?.is_reported;

@@ -46,7 +46,8 @@ pub(super) struct Link<'a, N> {
 
 impl Contacts {
     fn record(&mut self, http: &str, now: HostTime, round_trip: Option<Duration>) {
-        self.0.retain(|_, it| now.since(it.at) < CONTACT_MEMORY);
+        self.0
+            .retain(|_, contact| now.since(contact.at) < CONTACT_MEMORY);
         self.0.insert(
             http.into(),
             Contact {
@@ -58,7 +59,9 @@ impl Contacts {
 
     fn has_failed(&self, http: &str, now: HostTime) -> bool {
         let contact = self.0.get(http);
-        contact.is_some_and(|it| it.round_trip.is_none() && now.since(it.at) < FAILURE_MEMORY)
+        contact.is_some_and(|contact| {
+            contact.round_trip.is_none() && now.since(contact.at) < FAILURE_MEMORY
+        })
     }
 
     fn last_answer(&self, http: &str) -> Option<HostTime> {
@@ -68,18 +71,20 @@ impl Contacts {
 
     /// The shortest one among these servers, since that has waited least for its node.
     pub(super) fn round_trip(&self, addresses: &[String]) -> Duration {
-        let known = addresses.iter().filter_map(|it| self.0.get(it)?.round_trip);
+        let known = addresses
+            .iter()
+            .filter_map(|address| self.0.get(address)?.round_trip);
         known.min().unwrap_or_default()
     }
 }
 
 pub(super) fn http_addresses(servers: &[Member]) -> Vec<String> {
-    servers.iter().map(|it| it.http.clone()).collect()
+    servers.iter().map(|server| server.http.clone()).collect()
 }
 
 pub(super) fn without_repeats(mut addresses: Vec<String>) -> Vec<String> {
     let mut seen = alloc::collections::BTreeSet::new();
-    addresses.retain(|it| seen.insert(it.clone()));
+    addresses.retain(|address| seen.insert(address.clone()));
     addresses
 }
 
@@ -115,10 +120,10 @@ impl<'a, N: Network> Link<'a, N> {
     fn ordered_addresses(&self, contacts: &Contacts, now: HostTime) -> Vec<String> {
         let mut addresses = self.addresses.clone();
         match self.takes_turns {
-            true => addresses.sort_by_key(|it| contacts.last_answer(it)),
-            false => addresses.sort_by_key(|it| Reverse(contacts.last_answer(it))),
+            true => addresses.sort_by_key(|address| contacts.last_answer(address)),
+            false => addresses.sort_by_key(|address| Reverse(contacts.last_answer(address))),
         }
-        addresses.sort_by_key(|it| contacts.has_failed(it, now));
+        addresses.sort_by_key(|address| contacts.has_failed(address, now));
         addresses
     }
 
@@ -130,8 +135,9 @@ impl<'a, N: Network> Link<'a, N> {
         let network = self.network;
         let now = network.now();
         let request = GroupRequest::new(self.home, message);
-        let addresses = network.with_state(|it| self.ordered_addresses(&it.contacts, now));
-        let delay = NEXT_SERVER_DELAY + network.with_state(|it| it.contacts.round_trip(&addresses));
+        let addresses = network.with_state(|state| self.ordered_addresses(&state.contacts, now));
+        let delay =
+            NEXT_SERVER_DELAY + network.with_state(|state| state.contacts.round_trip(&addresses));
         let mut attempts = Vec::new();
         for http in &addresses {
             attempts.push(self.call_server(http, &request));
@@ -140,7 +146,7 @@ impl<'a, N: Network> Link<'a, N> {
         let (index, reply) = found.map_err(most_telling_error)?;
         let now = network.now();
         for slower in addresses.iter().take(index) {
-            network.with_state(|it| it.contacts.record(slower, now, None));
+            network.with_state(|state| state.contacts.record(slower, now, None));
         }
         Ok((addresses.get(index).cloned().unwrap_or_default(), reply))
     }
@@ -155,7 +161,7 @@ impl<'a, N: Network> Link<'a, N> {
         let now = self.network.now();
         let round_trip = result.is_ok().then(|| now.since(sent));
         self.network
-            .with_state(|it| it.contacts.record(http, now, round_trip));
+            .with_state(|state| state.contacts.record(http, now, round_trip));
         result.map_err(|error| match error {
             GroupError::Unavailable(reason) => GroupError::Unavailable(format!("{http}: {reason}")),
             GroupError::Refused(reason) => GroupError::Refused(format!("{http}: {reason}")),
@@ -203,7 +209,7 @@ pub(super) fn invalid_answer(http: &str) -> GroupError {
 
 /// A refusal, or else the last error.
 fn most_telling_error(errors: Vec<GroupError>) -> GroupError {
-    let is_refusal = |it: &GroupError| matches!(it, GroupError::Refused(_));
+    let is_refusal = |error: &GroupError| matches!(error, GroupError::Refused(_));
     let unknown = || GroupError::Unavailable("none of its servers is known".into());
     errors
         .into_iter()
@@ -250,7 +256,10 @@ pub(super) async fn check_identities(
         let found = answer
             .transpose()
             .map_err(|reason| format!("{http}: {reason}"))?;
-        if found.flatten().is_some_and(|it| it != cluster) {
+        if found
+            .flatten()
+            .is_some_and(|answering| answering != cluster)
+        {
             return Err(format!("{http}: another server has this address"));
         }
     }

@@ -75,7 +75,7 @@ impl OwnOffer {
 fn needs_offer(shared: &SharedConfig, failed: Option<SnapshotId>) -> Option<ChangeId> {
     let directory = shared.directory();
     let paused = directory.paused_move()?;
-    let is_needed = paused.offer().map(|it| it.id) == failed;
+    let is_needed = paused.offer().map(|offer| offer.id) == failed;
     (is_needed && (failed.is_none() || directory.is_upgraded())).then_some(paused.id())
 }
 
@@ -85,8 +85,9 @@ pub(super) async fn run_at_source(node: &impl OwnNode) -> Superseded {
         let config = node.config();
         let is_paused = config.shared().directory().paused_move().is_some();
         if !is_paused {
-            node.with_state(|it| it.offer = OwnOffer::default());
-        } else if let Some(OfferRequest { failed }) = node.with_state(|it| it.offer.wanted.take())
+            node.with_state(|state| state.offer = OwnOffer::default());
+        } else if let Some(OfferRequest { failed }) =
+            node.with_state(|state| state.offer.wanted.take())
             && let Err(error) = make_offer(node, failed).await
         {
             node.report(format!("this server has no snapshot for a move ({error})"));
@@ -112,14 +113,16 @@ async fn make_offer(node: &impl OwnNode, failed: Option<SnapshotId>) -> Result<(
     } else if let Reply::Read(_, QueryResult::Extract(extract)) = reply {
         let id = SnapshotId {
             slot: extract.slot,
-            hash: hash_chunks(extract.chunks.iter().map(|it| &**it)),
+            hash: hash_chunks(extract.chunks.iter().map(|chunk| &**chunk)),
         };
-        node.with_state(|it| it.offer.extract = Some((id, extract.chunks)));
+        node.with_state(|state| state.offer.extract = Some((id, extract.chunks)));
         id
     } else {
         return Err(unexpected(&reply));
     };
-    let http = shared.member(node.config().me()).map(|it| it.http.clone());
+    let http = shared
+        .member(node.config().me())
+        .map(|member| member.http.clone());
     let offer = SnapshotOffer {
         id,
         http: http.unwrap_or_default(),
@@ -165,7 +168,7 @@ pub async fn check_founders(
         return Ok(());
     };
     let mut servers = group.servers().to_vec();
-    servers.retain(|it| only.is_none_or(|node| it.node == node));
+    servers.retain(|server| only.is_none_or(|node| server.node == node));
     let probed = async {
         probe_ports(network, &servers, &[ServerPort::Http, ServerPort::Native]).await?;
         check_identities(network, group.cluster(), &servers).await
@@ -205,7 +208,10 @@ pub(super) async fn run_at_home(node: &impl OwnNode) -> Superseded {
 
 async fn next_change_at_home(node: &impl OwnNode, shared: &SharedConfig) -> Option<GroupChange> {
     let directory = shared.directory();
-    if let Some(running) = directory.running_move().filter(|it| it.has_begun()) {
+    if let Some(running) = directory
+        .running_move()
+        .filter(|zone_move| zone_move.has_begun())
+    {
         let is_elsewhere = *running.stage() == MoveStage::Begun;
         return is_elsewhere
             .then(|| fetch_move_end(node, shared, running))?
@@ -232,7 +238,7 @@ async fn are_all_upgraded(node: &impl OwnNode, shared: &SharedConfig) -> bool {
     }
     let answers = inquiries.join().await;
     answers.into_iter().all(|(cluster, answer)| {
-        matches!(answer, Some(Ok(it)) if it.cluster == cluster && it.level >= Level::VERSION_0_3.get())
+        matches!(answer, Some(Ok(standing)) if standing.cluster == cluster && standing.level >= Level::VERSION_0_3.get())
     })
 }
 
@@ -258,14 +264,17 @@ pub async fn cancel_move(node: &impl OwnNode, id: ChangeId) -> Result<MoveOutcom
     let attempts = async {
         loop {
             let (shared, _) = read_config(node).await?;
-            let last = shared.directory().last_move().filter(|it| it.id() == id);
+            let last = shared
+                .directory()
+                .last_move()
+                .filter(|zone_move| zone_move.id() == id);
             let last =
                 last.ok_or_else(|| GroupError::Refused("another move has followed".into()))?;
             if let Some(outcome) = last.outcome() {
                 return Ok(outcome);
             }
             let upgraded = shared.directory().require_upgrade();
-            upgraded.map_err(|it| GroupError::Refused(it.to_string()))?;
+            upgraded.map_err(|error| GroupError::Refused(error.to_string()))?;
             if let Err(error) = request_cancellation(node, &shared, last).await {
                 reason = error.to_string();
             }

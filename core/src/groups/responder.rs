@@ -41,7 +41,7 @@ pub async fn answer(node: &impl OwnNode, request: GroupRequest) -> Result<GroupR
         }),
         GroupMessage::Heartbeat(cluster, http) => {
             let now = node.now();
-            node.with_state(|it| it.heartbeats.record(cluster, http, now));
+            node.with_state(|state| state.heartbeats.record(cluster, http, now));
             Ok(GroupReply::Done)
         }
         GroupMessage::Founder(step) => {
@@ -55,9 +55,9 @@ pub async fn answer(node: &impl OwnNode, request: GroupRequest) -> Result<GroupR
             let first = usize::try_from(first).unwrap_or(usize::MAX);
             let bytes_wanted = node.chunk_bytes_per_answer();
             let (chunks, is_last) = node
-                .with_state(|it| it.offer.chunks(id, first, bytes_wanted))
+                .with_state(|state| state.offer.chunks(id, first, bytes_wanted))
                 .ok_or_else(no_snapshot)?;
-            let chunks = chunks.iter().map(|it| it.to_vec()).collect();
+            let chunks = chunks.iter().map(|chunk| chunk.to_vec()).collect();
             Ok(GroupReply::Chunks { chunks, is_last })
         }
         GroupMessage::ReadConfig => {
@@ -132,6 +132,6 @@ async fn record_founder_step(
 /// The directory need not be current, so a founder learns of a commit also from a server without a majority.
 fn answer_founder(node: &impl OwnNode, failed: Option<SnapshotId>) -> GroupReply {
     let config = node.config();
-    node.with_state(|it| it.offer.request(config.shared(), failed));
+    node.with_state(|state| state.offer.request(config.shared(), failed));
     GroupReply::Directory(Box::new(config.shared().directory().clone()))
 }

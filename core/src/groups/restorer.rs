@@ -118,7 +118,7 @@ async fn ask_joined(
     let mut silent = None;
     for address in core::mem::take(addresses) {
         let answer = fetch_config(network, restore.home_cluster(), vec![address.clone()]).await;
-        match answer.map(|it| restore.add_answer(it)) {
+        match answer.map(|config| restore.add_answer(config)) {
             Ok(true) => {}
             Ok(false) => {
                 return Err("--join names a server of home: stop all of them for good, and name one of another group".into());
@@ -145,7 +145,12 @@ async fn ask_listed(network: &impl Network, restore: &mut HomeRestore) -> Option
             http_addresses(group.servers()),
         )
         .await;
-        match answer.map(|it| (it.0.cluster() == group.cluster(), restore.add_answer(it))) {
+        match answer.map(|config| {
+            (
+                config.0.cluster() == group.cluster(),
+                restore.add_answer(config),
+            )
+        }) {
             Ok((true, true)) => {}
             Ok(_) => silent = Some((group, "another group has its address".into())),
             Err(error) => silent = Some((group, error.to_string())),
@@ -248,7 +253,7 @@ pub(super) async fn record_restore(
         if directory
             .groups()
             .get(&id)
-            .is_some_and(|it| it.cluster() == cluster)
+            .is_some_and(|group| group.cluster() == cluster)
         {
             return Ok(());
         }

@@ -80,7 +80,7 @@ pub(super) async fn require_no_answer(
             // Its address may have gone to the server that restores it.
             let link = Link::new(network, home, vec![server.http.clone()]);
             let answer = link.fetch_directory(GroupMessage::Founder(None)).await;
-            answer.is_ok_and(|(_, it)| it.own_group() == id)
+            answer.is_ok_and(|(_, directory)| directory.own_group() == id)
         };
         probes.insert(&server.http, timeout(network, PROBE_TIMEOUT, runs));
     }

@@ -153,7 +153,7 @@ async fn check_group(
             return Ok(false);
         }
         let lag = record_progress(node, id, shared.version().change, status.copied);
-        if lag.is_none_or(|it| it < CHECK_INTERVAL) {
+        if lag.is_none_or(|lag| lag < CHECK_INTERVAL) {
             return Ok(lag.is_none());
         }
     }
@@ -172,7 +172,7 @@ async fn follow_group(
             let config = node.config();
             let shared = config.shared();
             if !shared.directory().is_running(id) || cluster_of(shared, id) != Ok(cluster) {
-                node.with_state(|it| it.progress.remove(&id));
+                node.with_state(|state| state.progress.remove(&id));
                 return None;
             }
             node.wait_for_change(shared.version().change).await;
@@ -216,7 +216,7 @@ async fn keep_in_sync(node: &impl OwnNode, id: ServerGroupId) -> Superseded {
 /// Follows all groups, each at its own pace.
 pub(super) async fn run(node: &impl OwnNode) -> Superseded {
     let now = node.now();
-    node.with_state(|it| it.heartbeats.listen(now));
+    node.with_state(|state| state.heartbeats.listen(now));
     let mut links = TaskSet::new();
     loop {
         let config = node.config();

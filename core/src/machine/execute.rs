@@ -37,7 +37,7 @@ impl Machine {
                 return done.unwrap_or_else(refused);
             }
             Operation::Convert(convert) => {
-                let done = self.convert_grant((origin, zone), convert, from);
+                let done = self.convert_grant(origin, zone, convert, from);
                 return done.unwrap_or_else(refused);
             }
             Operation::Release { key, fence, all } => {
@@ -58,9 +58,7 @@ impl Machine {
             }
             Operation::Withdraw { claim } => self.withdraw_claim(command, *claim),
             Operation::CancelBooking { .. } => self.cancel_booking(command),
-            Operation::Confirm { ticket } => {
-                self.confirm_offer((zone, *ticket), command.command_id)
-            }
+            Operation::Confirm { ticket } => self.confirm_offer(zone, *ticket, command.command_id),
             Operation::ExtendOffer { ticket } => self.extend_offer(zone, *ticket),
             Operation::ExpireOffer { ticket, until } => self.expire_offer(zone, *ticket, *until),
             Operation::CallerLeft {
@@ -70,7 +68,7 @@ impl Machine {
             } => {
                 let mut id = command.command_id;
                 id.seq = *last;
-                self.on_caller_left((zone, *ticket), id, *returns)
+                self.on_caller_left(zone, *ticket, id, *returns)
             }
             Operation::Unheard(undelivered) => {
                 self.on_grant_undelivered(zone, *undelivered, command.command_id)
@@ -80,10 +78,7 @@ impl Machine {
                 identifier,
                 threads,
                 grace_ms,
-            } => {
-                let lives = (*threads, *grace_ms);
-                self.open_session((origin, command), *ttl_ms, identifier, lives)
-            }
+            } => self.open_session(origin, command, *ttl_ms, identifier, *threads, *grace_ms),
             Operation::Detach { session } => {
                 self.on_session_disconnected(zone, *session, command.command_id)
             }
@@ -114,7 +109,7 @@ impl Machine {
                 .and_then(|limit| self.set_limit(command, limit)),
             Operation::RemoveLimit { name } => self.remove_limit(command, name),
             push @ Operation::Push { .. } => {
-                self.push_item((origin, command), PushFields::from_operation(push))
+                self.push_item(origin, command, PushFields::from_operation(push))
             }
             Operation::Complete { key, fence } => {
                 self.complete_or_fail_item(zone, key, *fence, None)
@@ -123,12 +118,10 @@ impl Machine {
                 let failure = FailureReport::from_operation(&command.operation);
                 self.complete_or_fail_item(zone, key, *fence, Some(failure))
             }
-            Operation::RetryItem { queue, item } => {
-                self.retry_item((origin, command), (queue, *item))
-            }
-            Operation::DropItem { queue, item } => self.drop_item(command, (queue, *item)),
+            Operation::RetryItem { queue, item } => self.retry_item(origin, command, queue, *item),
+            Operation::DropItem { queue, item } => self.drop_item(command, queue, *item),
             Operation::DropFailedItem { queue, item } => {
-                self.drop_failed_item(command, (queue, *item))
+                self.drop_failed_item(command, queue, *item)
             }
             Operation::Renew { .. } | Operation::KeepAlive { .. } => panic!("renewals go first"),
             Operation::Configure(_) => panic!("a change of the configuration asks for no lock"),
@@ -219,7 +212,7 @@ impl Machine {
             } => no_grants_lost(self.plan_set_limit(zone, name, group, *max, Some(*period_ms))?),
             Operation::RemoveLimit { name } => no_grants_lost(self.require_limit(zone, name)?),
             push @ Operation::Push { .. } => {
-                no_grants_lost(self.plan_push((origin, zone), PushFields::from_operation(push))?)
+                no_grants_lost(self.plan_push(origin, zone, PushFields::from_operation(push))?)
             }
             Operation::Complete { key, fence }
             | Operation::FailAttempt { key, fence }

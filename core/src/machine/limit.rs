@@ -97,16 +97,19 @@ impl Limit {
         let found = self
             .group
             .raw_pairs()
-            .map(|it| RawPair::find(pairs, it.name));
-        let concrete = found.map(|pair| pair.filter(|it| *it != it.to_wildcard()));
+            .map(|wanted| RawPair::find(pairs, wanted.name));
+        let concrete = found.map(|pair| pair.filter(|pair| *pair != pair.to_wildcard()));
         let values: Vec<RawPair<'_>> = concrete.collect::<Option<_>>()?;
         Some(Key::for_limit_counter(&self.name, values.into_iter()))
     }
 
     /// Whether this override may apply to claims that count in a counter.
     fn may_apply_at(&self, counter: &Key) -> bool {
-        let mut values = self.group.raw_pairs().filter(|it| *it != it.to_wildcard());
-        values.all(|own| RawPair::find(counter.as_bytes(), own.name).is_none_or(|it| it == own))
+        let mut values = self
+            .group
+            .raw_pairs()
+            .filter(|pair| *pair != pair.to_wildcard());
+        values.all(|own| RawPair::find(counter.as_bytes(), own.name).is_none_or(|pair| pair == own))
     }
 }
 
@@ -123,11 +126,14 @@ impl Machine {
             .limit_store
             .find_applicable(zone, pairs, self.level)?
             .into_iter();
-        let counters = applying.filter(|it| !it.is_replaced).map(|it| {
-            let (key, capacity) = (it.counter, it.limit.capacity());
-            let mode = Mode::Permits { n, capacity };
-            Part { key, mode }
-        });
+        let counters = applying
+            .filter(|applied| !applied.is_replaced)
+            .map(|applied| {
+                let key = applied.counter;
+                let capacity = applied.limit.capacity();
+                let mode = Mode::Permits { n, capacity };
+                Part { key, mode }
+            });
         Ok(counters.collect())
     }
 
@@ -142,7 +148,7 @@ impl Machine {
         }
         let pairs = claim.parts.last().key.as_bytes();
         let applying = self.limit_store.find_applicable(zone, pairs, self.level)?;
-        let is_missing = |name: &&str| applying.iter().all(|it| *it.limit.name != **name);
+        let is_missing = |name: &&str| applying.iter().all(|applied| *applied.limit.name != **name);
         match claim.required_limit_names().find(is_missing) {
             Some(name) => Err(Refusal::LimitNotApplicable { name: name.into() }),
             None => Ok(()),
@@ -244,10 +250,10 @@ impl Machine {
     fn dissolve_overridden_groups(&mut self, by: &Limit) {
         let limit = by
             .overridden_name()
-            .and_then(|it| self.limit_store.get(by.zone, it));
+            .and_then(|name| self.limit_store.get(by.zone, name));
         let counter = limit.and_then(|limit| limit.sole_counter_for(&by.group));
         let scopes = self.scopes_of_override(by, counter.as_ref());
-        if counter.is_none_or(|it| self.items.has_group_at_lock(by.zone, it.as_bytes())) {
+        if counter.is_none_or(|counter| self.items.has_group_at_lock(by.zone, counter.as_bytes())) {
             for scope in scopes {
                 self.items
                     .schedule_limit_reopening(by.zone, &by.name, scope);
@@ -268,7 +274,7 @@ impl Machine {
         if blockers().nth(COMPARED_COUNTERS_MAX).is_some() {
             return vec![ReopenScope::Dissolve];
         }
-        let concerned = blockers().filter(|it| changed.may_apply_at(it));
+        let concerned = blockers().filter(|blocker| changed.may_apply_at(blocker));
         concerned.map(ReopenScope::dissolve_at).collect()
     }
 
@@ -279,10 +285,13 @@ impl Machine {
             lock.zone == by.zone
                 && by.overridden_name() == Some(reserved_pair_text(&lock.key, LIMIT_NAME))
         };
-        let locks = self.queues.iter().map(|(_, it)| self.locks.at(it.lock));
+        let locks = self
+            .queues
+            .iter()
+            .map(|(_, queue)| self.locks.at(queue.lock));
         let waiting = locks
             .filter(is_of_limit)
-            .flat_map(|it| self.waiters_of_lock(it));
+            .flat_map(|lock| self.waiters_of_lock(lock));
         let mut visits = 0;
         let overridden = waiting.filter_map(|(ticket, entry)| {
             visits += 1;

@@ -32,10 +32,12 @@ impl Machine {
 
     pub(super) fn open_session(
         &mut self,
-        (origin, command): (LogPosition, &Command),
+        origin: LogPosition,
+        command: &Command,
         ttl_ms: u64,
         identifier: &Bytes,
-        (threads, grace_ms): (bool, Option<u64>),
+        threads: bool,
+        grace_ms: Option<u64>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         if let Some(dead) = self.plan_open_session(command, identifier)? {
@@ -79,7 +81,7 @@ impl Machine {
     ) -> Result<Option<Ref<Session>>, Refusal> {
         let zone = command.zone;
         let owner = self.session_owner_hash(command);
-        let namesake = self.sessions.find_by_identifier((zone, owner), identifier);
+        let namesake = self.sessions.find_by_identifier(zone, owner, identifier);
         if namesake.is_some_and(|at| self.is_session_alive(at)) {
             return Err(Refusal::IdentifierInUse);
         }
@@ -130,7 +132,8 @@ impl Machine {
     pub(super) fn clean_up_session(&mut self, at: Ref<Session>) {
         loop {
             let session = self.sessions.at(at);
-            let (grant, ticket) = (session.grants, session.tickets);
+            let grant = session.grants;
+            let ticket = session.tickets;
             if grant.is_none() && ticket.is_none() {
                 self.sessions.remove(at);
                 return;
@@ -155,7 +158,7 @@ impl Machine {
     /// stored answers (rule 15).
     pub(super) fn apply_renewal(&mut self, command: &Command, clock: ClusterTime) -> Answer {
         let renewed = if let Operation::Renew { key, fence, ttl_ms } = &command.operation {
-            self.renew_lease(command, (key, *fence), *ttl_ms, clock)
+            self.renew_lease(command, key, *fence, *ttl_ms, clock)
         } else if let Operation::KeepAlive { session } = &command.operation {
             self.keep_session_alive(command, *session, clock)
         } else {

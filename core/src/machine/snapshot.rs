@@ -55,6 +55,7 @@ mod sessions;
 mod taints;
 mod users;
 mod validate;
+mod versions;
 mod zone_extract;
 mod zone_selection;
 
@@ -154,7 +155,7 @@ impl Machine {
             self.scope == StateScope::Full,
             "only a server with the whole state writes a snapshot"
         );
-        let version = global_state::format_version(self);
+        let version = versions::format_version(self);
         let mut out = Vec::new();
         global_state::write_global_state(&mut StateWriter(&mut out), self, |_| true);
         let tables = TABLES.iter().filter(|table| table.since <= version);
@@ -178,7 +179,7 @@ impl Machine {
         let mut out = Vec::new();
         let mut to = StateWriter(&mut out);
         global_state::write_global_state(&mut to, self, |_| true);
-        let version = global_state::format_version(self).max(global_state::VERSION_WITH_USERS);
+        let version = versions::format_version(self).max(versions::VERSION_WITH_USERS);
         let tables = TABLES.iter().filter(|table| table.since <= version);
         tables.for_each(|table| (table.write_table)(self, &mut to));
         hash64(&out)

@@ -88,8 +88,12 @@ impl LockView {
     /// Whether the lock has no holder, and yet a new claim would not get it because others wait.
     pub fn is_kept(&self) -> bool {
         let has_taints = self.tainted_prefix.is_some()
-            || self.card.as_ref().is_some_and(|it| !it.taints.is_empty());
-        let are_set_aside = !has_taints && self.waiters.first().is_some_and(|it| it.is_tainted);
+            || self
+                .card
+                .as_ref()
+                .is_some_and(|metadata| !metadata.taints.is_empty());
+        let are_set_aside =
+            !has_taints && self.waiters.first().is_some_and(|waiter| waiter.is_tainted);
         self.holders.is_empty() && self.delays.is_empty() && self.waiting > 0 && !are_set_aside
     }
 }
@@ -101,7 +105,7 @@ impl HolderView {
         let is_booked = |left: &u64| !self.owner.is_empty() || *left > LONG_LEASE_MS.into();
         let booked = self
             .remaining_ms
-            .filter(|it| self.session.is_none() && is_booked(it));
+            .filter(|left| self.session.is_none() && is_booked(left));
         booked.into_iter().chain(self.revoked_ms).min()
     }
 }
@@ -198,7 +202,7 @@ impl Machine {
     /// Whether a claim was moved behind all others at the present time, to avoid a deadlock.
     pub fn is_just_moved_back(&self, zone: ZoneId, id: TicketId) -> bool {
         let ticket = self.tickets.get(zone, &id);
-        ticket.is_some_and(|it| it.queued_at > self.stamp)
+        ticket.is_some_and(|ticket| ticket.queued_at > self.stamp)
     }
 
     /// The number of locks that are held or waited for, in all zones.
@@ -315,7 +319,11 @@ impl Machine {
         let only_devices = devices.is_some();
         let locks = self.locks.iter_from(zone, from).map(|(_, lock)| lock);
         let mut locks = locks.take_while(move |_| !only_devices).peekable();
-        let all = (!only_devices).then(|| self.metadata.iter_from(zone, from).map(|(_, it)| it));
+        let all = (!only_devices).then(|| {
+            self.metadata
+                .iter_from(zone, from)
+                .map(|(_, metadata)| metadata)
+        });
         let devices = devices.map(|which| self.metadata.devices_from(which, zone, from));
         let records = all
             .into_iter()
@@ -342,7 +350,7 @@ impl Machine {
         let record = self
             .metadata
             .try_at(Ref::from_raw(u32::try_from(slot + 1).ok()?)?);
-        self.stored_lock(zone, &record.filter(|it| it.zone == zone)?.key)
+        self.stored_lock(zone, &record.filter(|record| record.zone == zone)?.key)
     }
 
     /// The lock with labels that a random number selects.
@@ -453,7 +461,7 @@ impl Machine {
     /// The names of the waiters in the view of a lock.
     pub(crate) fn waiter_names(&self, zone: ZoneId, key: &Key) -> Vec<WaiterNames> {
         let lock = self.locks.get(zone, key.as_bytes());
-        let waiters = lock.into_iter().flat_map(|it| self.shown_waiters(it));
+        let waiters = lock.into_iter().flat_map(|lock| self.shown_waiters(lock));
         Vec::from_iter(waiters.map(|(ticket, _)| self.names_of_waiter(ticket)))
     }
 
@@ -465,7 +473,7 @@ impl Machine {
             user: Bytes::copy_from_slice(self.waiter_user_name(ticket)),
             owner: ticket
                 .options()
-                .map_or_else(Bytes::new, |it| Bytes::copy_from_slice(&it.owner)),
+                .map_or_else(Bytes::new, |options| Bytes::copy_from_slice(&options.owner)),
             position: has_other_queues.then(|| self.reported_position(ticket)),
         }
     }
@@ -478,7 +486,7 @@ impl Machine {
         now: ClusterTime,
     ) {
         let lock = self.locks.at(at);
-        let holders = self.live_holders((at, lock), searches);
+        let holders = self.live_holders(at, lock, searches);
         let holders = holders.take(HOLDERS_SHOWN_MAX);
         let holders = holders.map(|(grant, hold)| self.holder_view(lock, grant, hold, now));
         // Only the first grants are searched. A lost one behind many holders would take too long to

@@ -87,7 +87,8 @@ impl Machine {
     /// The item that a push would store, and the last item of its channel if the push replaces that.
     pub(super) fn plan_push(
         &self,
-        (origin, zone): (LogPosition, ZoneId),
+        origin: LogPosition,
+        zone: ZoneId,
         push: PushFields<'_>,
     ) -> Result<(Item, Option<Ref<Item>>), Refusal> {
         if self.shared.access(zone) != Access::Open {
@@ -147,11 +148,12 @@ impl Machine {
     /// Adds an item to the end of its channel, or updates the last one.
     pub(super) fn push_item(
         &mut self,
-        (origin, command): (LogPosition, &Command),
+        origin: LogPosition,
+        command: &Command,
         push: PushFields<'_>,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
-        let (new, last) = self.plan_push((origin, zone), push)?;
+        let (new, last) = self.plan_push(origin, zone, push)?;
         let (at, replaced) = match last {
             Some(at) if self.items.at(at).state != ItemState::Taken => {
                 self.items
@@ -203,7 +205,8 @@ impl Machine {
         grant: Ref<Grant>,
         has_failed: bool,
     ) -> Option<Duration> {
-        let (at, now) = (self.item_taken_by_grant(self.grants.at(grant))?, self.stamp);
+        let at = self.item_taken_by_grant(self.grants.at(grant))?;
+        let now = self.stamp;
         if self.items.at(at).is_replaced {
             self.record_item_attempt_end(at, ItemEventKind::Dropped, grant);
             self.items.remove(at);
@@ -290,7 +293,8 @@ impl Machine {
             self.record_item_event(at, ItemEventKind::Dropped, &[]);
             return self.items.remove(at);
         }
-        let (zone, channel) = (item.zone, item.channel.clone());
+        let zone = item.zone;
+        let channel = item.channel.clone();
         let turn = LogPosition::first_after(self.applied).to_u64();
         self.items
             .update(at, |item| item.return_to_waiting(turn, self.level));
@@ -309,8 +313,11 @@ impl Machine {
         let at = found.ok_or(Refusal::NoSuchItem)?;
         let channel = self.items.at(at).channel.as_bytes();
         let lock = self.locks.get(zone, channel);
-        let is_offered =
-            lock.is_some_and(|it| self.queues.for_lock(it).is_some_and(|it| it.offered > 0));
+        let is_offered = lock.is_some_and(|lock| {
+            self.queues
+                .for_lock(lock)
+                .is_some_and(|queue| queue.offered > 0)
+        });
         let is_next = is_offered && self.items.first_in_channel(zone, channel) == Some(at);
         if is_next || self.items.at(at).state == ItemState::Taken {
             return Err(Refusal::ItemTaken);
@@ -333,8 +340,10 @@ impl Machine {
     /// Lets an item wait for a worker at once, with all of its attempts.
     pub(super) fn retry_item(
         &mut self,
-        (origin, command): (LogPosition, &Command),
-        (queue, item): (&Key, ItemId),
+        origin: LogPosition,
+        command: &Command,
+        queue: &Key,
+        item: ItemId,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         let at = self.require_idle_item(zone, queue, item)?;
@@ -351,17 +360,19 @@ impl Machine {
     pub(super) fn drop_failed_item(
         &mut self,
         command: &Command,
-        (queue, item): (&Key, ItemId),
+        queue: &Key,
+        item: ItemId,
     ) -> Result<Answer, Refusal> {
         self.require_failed_item(command.zone, queue, item)?;
-        self.drop_item(command, (queue, item))
+        self.drop_item(command, queue, item)
     }
 
     /// Removes an item that no worker has.
     pub(super) fn drop_item(
         &mut self,
         command: &Command,
-        (queue, item): (&Key, ItemId),
+        queue: &Key,
+        item: ItemId,
     ) -> Result<Answer, Refusal> {
         let zone = command.zone;
         let at = self.require_idle_item(zone, queue, item)?;

@@ -111,14 +111,14 @@ impl Node {
         request: Box<Request>,
         Admitted { user, deadline }: Admitted,
     ) -> Result<(), RejectReason> {
-        if let ClientRequest::Explain { ask, is_stale } = request.ask {
-            let ask = *ask;
-            return self.dry_run_request(tag, Request { ask, ..*request }, user, is_stale);
+        if let ClientRequest::Explain { body, is_stale } = request.body {
+            let body = *body;
+            return self.dry_run_request(tag, Request { body, ..*request }, user, is_stale);
         }
         let arrived = self.arrival_time(&request);
         let lane = request.lane();
         let zone = request.zone;
-        let client_request = &request.ask;
+        let client_request = &request.body;
         if let ClientRequest::Admin(Admin::HandOver { to }) = client_request {
             self.replica
                 .on_hand_over_request(self.now, *to, &mut self.effects);
@@ -128,15 +128,15 @@ impl Node {
         } else {
             self.rate_limits_for(
                 &user,
-                (zone, user_scoped_client(&user, request.client)),
+                zone,
+                user_scoped_client(&user, request.client),
                 client_request,
             )
         };
         self.attach_session_early(zone, tag, client_request);
         let identity = request.identity();
-        let by = (&identity, zone);
         let to_check = request.depends_on_rights().then(|| request.clone());
-        match self.plan_request(by, request.ask)? {
+        match self.plan_request(&identity, zone, request.body)? {
             RequestPlan::Propose(operation) => {
                 let caller = ReplyTo {
                     tag: Some(tag),
@@ -154,11 +154,15 @@ impl Node {
                     trace: request.trace,
                 };
                 let operation = user_scoped_operation(&user, operation);
-                self.propose_request(caller, user, (operation, rates), arrived)?;
+                self.propose_request(caller, user, operation, rates, arrived)?;
             }
-            RequestPlan::Read(query) => self.begin_linearizable_read(tag, by, query)?,
-            RequestPlan::StaleRead(query) => self.serve_query(tag, by, query, self.machine.stamp()),
-            RequestPlan::Watch(watch) => self.begin_watch(tag, by, watch)?,
+            RequestPlan::Read(query) => {
+                self.begin_linearizable_read(tag, &identity, zone, query)?
+            }
+            RequestPlan::StaleRead(query) => {
+                self.serve_query(tag, &identity, zone, query, self.machine.stamp())
+            }
+            RequestPlan::Watch(watch) => self.begin_watch(tag, &identity, zone, watch)?,
             RequestPlan::Reply(reply) => self.reply(tag, reply),
         }
         Ok(())
@@ -174,18 +178,18 @@ impl Node {
     ) -> Result<(), RejectReason> {
         let zone = request.zone;
         let identity = request.identity();
-        let by = (&identity, zone);
-        let RequestPlan::Propose(operation) = self.plan_request(by, request.ask)? else {
+        let RequestPlan::Propose(operation) = self.plan_request(&identity, zone, request.body)?
+        else {
             return Err(Failure::Invalid(NOT_EXPLAINED).into());
         };
         let client = user_scoped_client(&user, request.client);
         let operation = user_scoped_operation(&user, operation);
-        let command = self.build_command(zone, (user, client), operation)?;
+        let command = self.build_command(zone, user, client, operation)?;
         let query = Query::Explain(Box::new(command));
         if is_stale {
-            self.serve_query(tag, by, query, self.machine.stamp());
+            self.serve_query(tag, &identity, zone, query, self.machine.stamp());
         } else {
-            self.begin_linearizable_read(tag, by, query)?;
+            self.begin_linearizable_read(tag, &identity, zone, query)?;
         }
         Ok(())
     }
@@ -195,7 +199,8 @@ impl Node {
     fn build_command(
         &self,
         zone: ZoneId,
-        (principal, client): (Bytes, RetryIdentity),
+        principal: Bytes,
+        client: RetryIdentity,
         operation: Operation,
     ) -> Result<Command, Failure> {
         let command = Command {
@@ -214,7 +219,8 @@ impl Node {
     /// log gets no invalid commands, and applying an entry only compares values (rule 24).
     pub(super) fn plan_request(
         &self,
-        (identity, zone): (&Identity, ZoneId),
+        identity: &Identity,
+        zone: ZoneId,
         mut request: ClientRequest,
     ) -> Result<RequestPlan, RejectReason> {
         if let ClientRequest::OpenSession { identifier, .. } = &mut request {
@@ -271,7 +277,7 @@ impl Node {
                 return Ok(RequestPlan::Reply(self.server_list_reply()));
             }
             ClientRequest::Me => return Ok(RequestPlan::Reply(self.whoami_reply(identity))),
-            ClientRequest::Elsewhere { zone, ask } => return self.plan_for_unknown_zone(identity, &zone, ask.inner()),
+            ClientRequest::Elsewhere { zone, body } => return self.plan_for_unknown_zone(identity, &zone, body.inner()),
         });
         self.check_cluster_level(operation.required_level())?;
         Ok(RequestPlan::Propose(operation))
@@ -332,7 +338,8 @@ impl Node {
         if self.tokens.is_valid_proof(zone, proof, act) {
             Ok(())
         } else {
-            let (key, fence) = (proof.key.clone(), proof.fence);
+            let key = proof.key.clone();
+            let fence = proof.fence;
             Err(RejectReason::BadProof(BadProofTarget::Grant { key, fence }))
         }
     }
@@ -345,7 +352,7 @@ impl Node {
     }
 
     fn server_list_reply(&self) -> Reply {
-        let members = self.config.members().iter().filter(|it| it.is_in());
+        let members = self.config.members().iter().filter(|member| member.is_in());
         self.read_reply(QueryResult::Servers(ServerList {
             nodes: members.map(|member| member.node).collect(),
             leader: self.replica.leader(),
@@ -357,7 +364,8 @@ impl Node {
         &mut self,
         caller: ReplyTo,
         user: Bytes,
-        (operation, rates): (Operation, Vec<RateLimit>),
+        operation: Operation,
+        rates: Vec<RateLimit>,
         arrived: HostTime,
     ) -> Result<(), Failure> {
         self.check_leader_available()?;
@@ -366,7 +374,7 @@ impl Node {
             let leader = self.replica.leader();
             return Err(leader.map_or(Failure::NoQuorum, |_| Failure::Busy));
         }
-        let command = self.build_command(caller.zone, (user, caller.client), operation)?;
+        let command = self.build_command(caller.zone, user, caller.client, operation)?;
         self.consume_rate_limits(caller.zone, rates)?;
         self.propose_with_deadline(command, caller, arrived);
         Ok(())
@@ -403,9 +411,10 @@ impl Node {
     /// Handles a command that reached the log too late and changed nothing. Its caller is still
     /// connected, so it is proposed again if there is time, and if the caller still has the right.
     pub(super) fn repropose_late_command(&mut self, tag: Tag, waiting: &ProposedCommand) {
-        let (caller, born) = (&waiting.caller, waiting.arrived_at);
+        let caller = &waiting.caller;
+        let born = waiting.arrived_at;
         let command = log_codec::decode(&waiting.command);
-        let is_of_zone = |it: &Command| !matches!(it.operation, Operation::Configure(_));
+        let is_of_zone = |command: &Command| !matches!(command.operation, Operation::Configure(_));
         if let (Err(failure), true) = (
             self.check_serves(caller.zone),
             command.as_ref().is_ok_and(is_of_zone),
@@ -431,8 +440,8 @@ impl Node {
     fn recheck_request(&mut self, request: &Request) -> Result<(), RejectReason> {
         self.authorize_unlogged(request)?;
         // `authorize` passes what `plan_request` refuses.
-        let by = (&request.identity(), request.zone);
-        self.plan_request(by, request.ask.clone()).map(drop)
+        self.plan_request(&request.identity(), request.zone, request.body.clone())
+            .map(drop)
     }
 
     /// Proposes a command of this server's own, for example for a caller that disconnected. No
@@ -472,7 +481,8 @@ impl Node {
     fn begin_linearizable_read(
         &mut self,
         tag: Tag,
-        (identity, zone): (&Identity, ZoneId),
+        identity: &Identity,
+        zone: ZoneId,
         query: Query,
     ) -> Result<(), Failure> {
         self.check_leader_available()?;
@@ -480,7 +490,7 @@ impl Node {
             return Err(Failure::Busy);
         }
         self.reads
-            .add_query(tag, (identity.clone(), zone), query, self.now);
+            .add_query(tag, identity.clone(), zone, query, self.now);
         Ok(())
     }
 }

@@ -32,13 +32,15 @@ impl Node {
     /// Tells the replica the latest agreed time and the last leader. It passes them on to
     /// candidates.
     pub(super) fn notify_replica_applied(&mut self) {
-        let (stamp, started) = (self.machine.stamp(), self.machine.last_leader_start());
+        let stamp = self.machine.stamp();
+        let started = self.machine.last_leader_start();
         self.replica.on_applied(stamp, started);
     }
 
     /// Announces a new configuration, whether it came by the log or by a snapshot.
     pub(super) fn announce_config_if_changed(&mut self) {
-        let (shared, known) = (self.machine.shared_config(), self.config.shared());
+        let shared = self.machine.shared_config();
+        let known = self.config.shared();
         // A server that has just joined knows the members from a newer configuration than its log
         // has reached.
         let is_newer = shared.version().change > known.version().change;
@@ -65,7 +67,8 @@ impl Node {
     /// did not before, or the other way round. The host then opens it again from its disk, in the
     /// new role. Nothing is lost, because no message depended on the old role.
     fn halt_if_role_changed(&mut self) {
-        let (me, membership) = (self.config.me(), self.config.membership());
+        let me = self.config.me();
+        let membership = self.config.membership();
         // A server that leaves the cluster does not need to change its role.
         let is_member = self.config.shared().member(me).is_some();
         let is_right = StateScope::for_node(membership, me) == self.machine.scope();
@@ -78,7 +81,8 @@ impl Node {
     /// Stops a server that was removed from the cluster, once the others no longer need its data
     /// (rule 30).
     fn halt_if_removed(&mut self) {
-        let (me, shared) = (self.config.me(), self.machine.shared_config());
+        let me = self.config.me();
+        let shared = self.machine.shared_config();
         let mut known = shared.members().iter().chain(shared.leaving_members());
         let was_member = me <= shared.highest_node_id();
         if was_member && !known.any(|member| member.node == me) {
@@ -209,20 +213,23 @@ impl Node {
                 undelivered = Some(client);
             } else {
                 is_delivered = true;
-                let request = (
+                let mut answer = answer.clone();
+                if let Answer::Refused(refusal) = &mut answer {
+                    let visible = self.visible_locks(&identity, waiters.zone);
+                    self.adapt_refusal(refusal, waiters.zone, &visible);
+                }
+                self.reply_with_log_answer(
+                    slot,
+                    waiters.zone,
+                    tag,
                     if is_alone {
                         client
                     } else {
                         RetryIdentity::None
                     },
                     QUEUED_CLAIM_REQUEST,
+                    answer,
                 );
-                let mut answer = answer.clone();
-                if let Answer::Refused(refusal) = &mut answer {
-                    let visible = self.visible_locks(&identity, waiters.zone);
-                    self.adapt_refusal(refusal, waiters.zone, &visible);
-                }
-                self.reply_with_log_answer((slot, waiters.zone), tag, request, answer);
             }
         }
         if let (Some(client), Some(grant), false) = (undelivered, granted, is_delivered) {
@@ -244,11 +251,17 @@ impl Node {
         let Some(tag) = caller.tag else {
             return self.on_answer_without_caller(caller, command_id.seq, &answer);
         };
-        let request = (caller.client, command_id.seq);
         if !caller.is_request {
             // The caller of a waiting claim leaves with this answer.
             self.pending.remove_ticket_waiter(tag);
-            return self.reply_to_leaving_caller((slot, caller.zone), tag, request, answer);
+            return self.reply_to_leaving_caller(
+                slot,
+                caller.zone,
+                tag,
+                caller.client,
+                command_id.seq,
+                answer,
+            );
         }
         if answer == Answer::Refused(Refusal::Outdated) {
             return self.repropose_late_command(tag, waiting);
@@ -274,7 +287,14 @@ impl Node {
         if let Answer::Offered { ticket } = answer {
             self.propose_internal(caller.zone, Operation::Confirm { ticket });
         } else {
-            self.reply_with_log_answer((slot, caller.zone), tag, request, answer);
+            self.reply_with_log_answer(
+                slot,
+                caller.zone,
+                tag,
+                caller.client,
+                command_id.seq,
+                answer,
+            );
         }
     }
 
@@ -312,7 +332,7 @@ impl Node {
             }
             if !caller.converts && !comes_back {
                 self.pending
-                    .mark_ticket_abandoned((caller.zone, *ticket), caller.client);
+                    .mark_ticket_abandoned(caller.zone, *ticket, caller.client);
             }
             let abandoned = AbandonedTicket {
                 zone: caller.zone,
@@ -327,26 +347,32 @@ impl Node {
     /// Tells a caller that stops waiting where its claim stands, unless its zone is paused.
     fn reply_to_leaving_caller(
         &mut self,
-        (slot, zone): (Slot, ZoneId),
+        slot: Slot,
+        zone: ZoneId,
         tag: Tag,
-        request: (RetryIdentity, u64),
+        client: RetryIdentity,
+        request: u64,
         answer: Answer,
     ) {
         match self.is_concealed(zone, slot) {
             true => self.reply_failure(tag, Failure::Unknown),
-            false => self.reply_with_log_answer((slot, zone), tag, request, answer),
+            false => self.reply_with_log_answer(slot, zone, tag, client, request, answer),
         }
     }
 
     /// Answers a caller. `request` is its client with the number of its request.
     fn reply_with_log_answer(
         &mut self,
-        (slot, zone): (Slot, ZoneId),
+        slot: Slot,
+        zone: ZoneId,
         tag: Tag,
-        request: (RetryIdentity, u64),
+        client: RetryIdentity,
+        request: u64,
         mut answer: Answer,
     ) {
-        let (mut token, mut undelivered, mut item) = (None, None, None);
+        let mut token = None;
+        let mut undelivered = None;
+        let mut item = None;
         if let Answer::Granted(grant) = &answer
             && grant.key().kind() == KeyKind::Channel
         {
@@ -360,7 +386,7 @@ impl Node {
         }
         if let Answer::Granted(grant) = &answer {
             token = Some(self.tokens.grant_token(grant));
-            undelivered = self.undelivered_grant_report(request, grant);
+            undelivered = self.undelivered_grant_report(client, request, grant);
         } else if let Answer::SessionOpened { session, .. } = &answer {
             token = Some(self.tokens.session_secret(zone, *session));
         }
@@ -378,7 +404,8 @@ impl Node {
     /// timeout needs it, because that would otherwise never end.
     fn undelivered_grant_report(
         &self,
-        (client, request): (RetryIdentity, u64),
+        client: RetryIdentity,
+        request: u64,
         grant: &Grant,
     ) -> Option<UndeliveredGrant> {
         let is_retryable = client != RetryIdentity::None && self.machine.level() >= Level::IN_TIME;
@@ -403,7 +430,7 @@ impl Node {
                 all: true,
             })
         } else {
-            let report = self.undelivered_grant_report((client, request), grant);
+            let report = self.undelivered_grant_report(client, request, grant);
             report.map(Operation::Unheard)
         };
         if let Some(operation) = operation {
@@ -441,9 +468,11 @@ impl Node {
         });
         let slot = self.machine.applied();
         self.reply_to_leaving_caller(
-            (slot, zone),
+            slot,
+            zone,
             tag,
-            (RetryIdentity::None, QUEUED_CLAIM_REQUEST),
+            RetryIdentity::None,
+            QUEUED_CLAIM_REQUEST,
             answer,
         );
     }
@@ -455,14 +484,17 @@ impl Node {
         abandoned: AbandonedTicket,
         returns: bool,
     ) -> bool {
-        let (zone, ticket, client) = (abandoned.zone, abandoned.ticket, abandoned.client);
+        let zone = abandoned.zone;
+        let ticket = abandoned.ticket;
+        let client = abandoned.client;
         let is_of_session = client.session().is_some();
         if is_of_session && !self.machine.is_presence_tracked(zone, ticket) {
             return false;
         }
         if self.machine.level() >= Level::IN_TIME {
             self.propose_callers_left(
-                (zone, ticket),
+                zone,
+                ticket,
                 abandoned.last_request,
                 needs_offer_for_retry(client, returns),
             );

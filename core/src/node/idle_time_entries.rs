@@ -35,7 +35,8 @@ impl Node {
     }
 
     fn time_entry_due_at(&self) -> Option<ClusterTime> {
-        let (deadline, last) = (self.machine.next_deadline()?, self.machine.stamp());
+        let deadline = self.machine.next_deadline()?;
+        let last = self.machine.stamp();
         // Below that level a backlog holds up all zones, so it must end as soon as possible.
         if deadline == last && self.machine.level() >= Level::SENDER_TIME {
             return Some(last.plus(BACKLOG_PAUSE));
@@ -50,7 +51,8 @@ impl Node {
     /// the leader checks again.
     pub(super) fn expiry_wake_at(&self) -> Option<HostTime> {
         let is_settled = self.replica.accepted() == self.machine.applied();
-        let (due, (stamp, at)) = (self.time_entry_due_at()?, self.replica.last_leader_time()?);
+        let due = self.time_entry_due_at()?;
+        let (stamp, at) = self.replica.last_leader_time()?;
         let wait = due.since(stamp).max(Duration::from_millis(1));
         is_settled.then(|| at.plus(wait).max(self.now.plus(Duration::from_millis(1))))
     }

@@ -228,7 +228,7 @@ pub struct Request {
     /// When the request was sent and received.
     pub timing: RequestTiming,
     /// The operation.
-    pub ask: ClientRequest,
+    pub body: ClientRequest,
 }
 
 impl Request {
@@ -241,7 +241,7 @@ impl Request {
     }
 }
 
-schema! { asks [
+schema! { requests [
     /// The operation that a caller requests.
     #[derive(Clone, Debug, Eq, PartialEq)]
     pub enum ClientRequest
@@ -287,7 +287,7 @@ schema! { asks [
     /// Forecast the result of a request. The request is checked as usual, but not done.
     Explain {
         /// The request, which must be one that changes the state.
-        ask: Box<ClientRequest>,
+        body: Box<ClientRequest>,
         /// Whether this server answers alone, as with `Stale`.
         is_stale: bool,
     },
@@ -304,7 +304,7 @@ schema! { asks [
         /// The name of the zone.
         zone: String,
         /// The request.
-        ask: Box<ClientRequest>,
+        body: Box<ClientRequest>,
     },
 }}
 
@@ -483,7 +483,7 @@ pub enum Admin {
 impl ClientRequest {
     /// The request itself, without [`Self::Explain`] and [`Self::Elsewhere`] around it.
     pub fn inner(&self) -> &Self {
-        if let Self::Explain { ask: inner, .. } | Self::Elsewhere { ask: inner, .. } = self {
+        if let Self::Explain { body: inner, .. } | Self::Elsewhere { body: inner, .. } = self {
             inner.inner()
         } else {
             self
@@ -550,8 +550,8 @@ impl ClientRequest {
         if let Self::Read(query) | Self::Stale(query) = self {
             return query.is_of_zone();
         }
-        if let Self::Explain { ask, .. } = self {
-            return ask.is_of_zone();
+        if let Self::Explain { body, .. } = self {
+            return body.is_of_zone();
         }
         !matches!(
             self,

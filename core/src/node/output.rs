@@ -155,13 +155,13 @@ pub struct SnapshotRestorePlan {
     /// The seed of the machine's indexes.
     pub seed: Seed,
     /// Which parts of the state the machine keeps.
-    pub form: StateScope,
+    pub scope: StateScope,
 }
 
 impl SnapshotRestorePlan {
     /// Restores the machine from the chunks.
     pub fn restorer(&self) -> SnapshotRestorer {
-        SnapshotRestorer::new(self.id, self.limits, self.seed).with_scope(self.form)
+        SnapshotRestorer::new(self.id, self.limits, self.seed).with_scope(self.scope)
     }
 }
 

@@ -258,7 +258,8 @@ impl PendingCommands {
     /// Remembers that a ticket has no caller here that could get a grant.
     pub(super) fn mark_ticket_abandoned(
         &mut self,
-        (zone, ticket): (ZoneId, TicketId),
+        zone: ZoneId,
+        ticket: TicketId,
         client: RetryIdentity,
     ) {
         self.abandoned.insert(ticket, (zone, client));
@@ -278,14 +279,15 @@ impl PendingCommands {
             return;
         };
         let caller = waiters.tags.remove(&tag);
-        let (zone, converts) = (waiters.zone, waiters.converts);
+        let zone = waiters.zone;
+        let converts = waiters.converts;
         self.occupancy.remove_waiter(zone);
         if !waiters.tags.is_empty() {
             return;
         }
         self.tickets.remove(&ticket);
         if let Some((client, _)) = caller.filter(|_| !converts) {
-            self.mark_ticket_abandoned((zone, ticket), client);
+            self.mark_ticket_abandoned(zone, ticket, client);
         }
     }
 
@@ -334,8 +336,10 @@ impl PendingCommands {
         &mut self,
         is_done: impl Fn(CommandId) -> bool,
     ) -> (Vec<Tag>, Vec<Bytes>) {
-        let (node, boot) = (self.me, self.boot);
-        let (mut tags, mut orders) = (Vec::new(), Vec::new());
+        let node = self.me;
+        let boot = self.boot;
+        let mut tags = Vec::new();
+        let mut orders = Vec::new();
         self.parked
             .retain(|&seq, _| !is_done(CommandId { node, boot, seq }));
         self.commands.retain(|seq, waiting| {
@@ -411,7 +415,8 @@ impl PendingCommands {
 
     /// The commands to be proposed again.
     fn take_retries(&mut self, now: HostTime, which: RetryScope) -> Vec<Proposal> {
-        let (mut proposals, answered) = (Vec::new(), self.answered_sent_at);
+        let mut proposals = Vec::new();
+        let answered = self.answered_sent_at;
         for (seq, waiting) in self.commands.iter_mut() {
             let is_due = which == RetryScope::All || now >= waiting.retry_at(answered);
             if !is_due {

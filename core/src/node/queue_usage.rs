@@ -12,7 +12,8 @@ impl Node {
     /// The length of each queue that others fill, with its limit. The locks have their own quotas
     /// and limits, which the log enforces.
     pub fn queue_usage(&self) -> Vec<QueueUsage> {
-        let (queues, of) = (&self.limits.queues, QueueUsage::new);
+        let queues = &self.limits.queues;
+        let of = QueueUsage::new;
         // Each accepted request may have to wait for its ticket. The server's own commands, such as
         // the end of a ticket whose caller disconnected, are never refused.
         let both_max = fair_queue_capacity(queues.commands) + fair_queue_capacity(queues.waiters);

@@ -116,13 +116,14 @@ impl PendingReads {
     pub(super) fn add_query(
         &mut self,
         tag: Tag,
-        by: (Identity, ZoneId),
+        identity: Identity,
+        zone: ZoneId,
         query: Query,
         born: HostTime,
     ) {
         self.add(
             tag,
-            DeferredRead::Query(by, query),
+            DeferredRead::Query((identity, zone), query),
             Sender::Authenticated,
             born,
         );
@@ -195,9 +196,15 @@ impl PendingReads {
         late
     }
 
-    pub(super) fn on_read_index(&mut self, nonce: u64, at: (Slot, ClusterTime), now: HostTime) {
+    pub(super) fn on_read_index(
+        &mut self,
+        nonce: u64,
+        slot: Slot,
+        stamp: ClusterTime,
+        now: HostTime,
+    ) {
         if let Some(batch) = self.batches.get_mut(&nonce) {
-            batch.read_index = Some(at);
+            batch.read_index = Some((slot, stamp));
             self.retry_timeout = FORWARD_RETRY.max(now.since(batch.sent_at) * 2);
         }
     }
@@ -292,7 +299,7 @@ impl Node {
                 self.reads.strangers.remove(&tag);
                 match read {
                     DeferredRead::Query(by, query) => {
-                        self.serve_query(tag, (&by.0, by.1), query, stamp)
+                        self.serve_query(tag, &by.0, by.1, query, stamp)
                     }
                     DeferredRead::UnappliedId(queued) => {
                         self.reply(tag, self.unapplied_id_reply(&queued))

@@ -112,7 +112,7 @@ fn right_for_request(request: &ClientRequest) -> RequiredRight<'_> {
         }
         ClientRequest::Read(query) | ClientRequest::Stale(query) => right_for_query(query),
         ClientRequest::Watch(watch) => right_for_watch(&watch.what),
-        ClientRequest::Explain { ask: request, .. } | ClientRequest::Elsewhere { ask: request, .. } => right_for_request(request),
+        ClientRequest::Explain { body: request, .. } | ClientRequest::Elsewhere { body: request, .. } => right_for_request(request),
         ClientRequest::ReportFailure { .. } => RequiredRight::Identity,
         // A session is proved by its secret.
         ClientRequest::Resume { .. } | ClientRequest::Servers | ClientRequest::Me => RequiredRight::Identity,
@@ -243,8 +243,8 @@ impl Request {
     /// Whether the request is allowed by an API key or a rule, which an admin can remove.
     pub(super) fn depends_on_rights(&self) -> bool {
         self.is_from_user()
-            && !self.ask.is_read()
-            && !matches!(right_for_request(&self.ask), RequiredRight::Identity)
+            && !self.body.is_read()
+            && !matches!(right_for_request(&self.body), RequiredRight::Identity)
     }
 
     const fn is_from_user(&self) -> bool {
@@ -283,7 +283,7 @@ impl Node {
     pub(super) fn authorize(&mut self, request: &Request) -> Result<Bytes, RejectReason> {
         self.check_session_rights(request)?;
         let is_of_users = request.is_from_user();
-        let is_stale = matches!(request.ask, ClientRequest::Stale(_));
+        let is_stale = matches!(request.body, ClientRequest::Stale(_));
         if is_of_users && self.must_wait_for_first_copy(request) {
             return Err(Failure::NotReady(NotReady::NoFirstCopy).into());
         }
@@ -300,14 +300,14 @@ impl Node {
             return Err(Failure::Invalid(NO_SERVICE).into());
         }
         // No zone has such a name, and it must not get into messages.
-        if matches!(&request.ask, ClientRequest::Elsewhere { zone, .. } if check_zone_name(zone).is_err())
+        if matches!(&request.body, ClientRequest::Elsewhere { zone, .. } if check_zone_name(zone).is_err())
         {
             return Err(Failure::NoSuchZone.into());
         }
         let (name, is_done) = match user {
             User::Named(name) => (
                 name,
-                enforcement != Enforcement::On && can_waive_rights(&request.ask),
+                enforcement != Enforcement::On && can_waive_rights(&request.body),
             ),
             User::Local if enforcement == Enforcement::Warn => ("anonymous", true),
             User::Local | User::Itself => return Ok(Bytes::new()),
@@ -321,7 +321,7 @@ impl Node {
         let zone = self.machine.shared_config().zones().get(&request.zone);
         let (finding, result) = match verdict {
             Ok(())
-                if !is_done && self.may_name_unapplied_id((&name, request.zone), &request.ask) =>
+                if !is_done && self.may_name_unapplied_id(&name, request.zone, &request.body) =>
             {
                 return Err(RejectReason::UnappliedId(Box::new(request.clone())));
             }
@@ -355,7 +355,7 @@ impl Node {
 
     /// A new or restored group would refuse valid keys. Only its status and metrics are open to known ones.
     fn must_wait_for_first_copy(&self, request: &Request) -> bool {
-        let is_status = matches!(request.ask, ClientRequest::Stale(Query::Config));
+        let is_status = matches!(request.body, ClientRequest::Stale(Query::Config));
         let has_copy = self.machine.shared_config().directory().has_first_copy();
         !(has_copy || is_status && self.authenticate(request.principal).is_ok())
     }
@@ -377,7 +377,7 @@ impl Node {
         identity: &Identity,
         whole: &Request,
     ) -> Result<(), Box<Denial>> {
-        let request = &whole.ask;
+        let request = &whole.body;
         let shared = self.machine.shared_config();
         let (zone, zone_name) = if let ClientRequest::Elsewhere { zone, .. } = request {
             // For a zone that does not exist, only rules for all zones count.
@@ -402,7 +402,7 @@ impl Node {
                 masked_reply,
             }))
         };
-        let (verb, named, found) = match self.required_right((user, identity), zone, request) {
+        let (verb, named, found) = match self.required_right(user, identity, zone, request) {
             RequiredRight::Identity => return Ok(()),
             RequiredRight::Secret if identity.principal == Principal::Root => return Ok(()),
             RequiredRight::StoredCredential => return no(Verb::Admin, DeniedTarget::Users, None),
@@ -439,7 +439,7 @@ impl Node {
         let Some(zone) = zone.filter(|_| !reach.contains_all()) else {
             return Ok(());
         };
-        match self.find_denied_target((user, identity), (zone, &reach), found, request) {
+        match self.find_denied_target(user, identity, zone, &reach, found, request) {
             Some((target, masked_reply)) => no(verb, target, masked_reply),
             None => Ok(()),
         }
@@ -454,7 +454,7 @@ impl Node {
         reach: &PermittedLocks<'_>,
     ) -> bool {
         let client = user_scoped_client(user.as_bytes(), request.client);
-        matches!(&request.ask, ClientRequest::Acquire(claim) if claim.pool.is_some() && claim.has_room_for_pool())
+        matches!(&request.body, ClientRequest::Acquire(claim) if claim.pool.is_some() && claim.has_room_for_pool())
             && self.machine.level() >= Level::VERSION_0_6
             && matches!(
                 self.machine.request_state(request.zone, client),
@@ -466,15 +466,17 @@ impl Node {
     /// it comes the answer for a user who may not know of that.
     fn find_denied_target(
         &self,
-        (user, identity): (&str, &Identity),
-        (zone, reach): (ZoneId, &PermittedLocks<'_>),
+        user: &str,
+        identity: &Identity,
+        zone: ZoneId,
+        reach: &PermittedLocks<'_>,
         found: Vec<ClaimRef>,
         request: &ClientRequest,
     ) -> Option<(DeniedTarget, Option<Reply>)> {
         let (found, lock) = found.into_iter().find_map(|found| {
             let lock = self.find_lock_out_of_scope(reach, zone, found);
             let is_beyond = lock.is_some() || self.is_idle_session(zone, found);
-            (is_beyond && self.has_grant_proof((identity, zone), found, request))
+            (is_beyond && self.has_grant_proof(identity, zone, found, request))
                 .then_some((found, lock))
         })?;
         let rights = self.machine.shared_config().rights();
@@ -505,7 +507,8 @@ impl Node {
     /// right. To cancel the claim of another client, they need the right to take locks from others.
     fn required_right<'a>(
         &self,
-        (user, identity): (&str, &Identity),
+        user: &str,
+        identity: &Identity,
         zone: Option<ZoneId>,
         request: &'a ClientRequest,
     ) -> RequiredRight<'a> {
@@ -562,7 +565,8 @@ impl Node {
     /// wrong proof.
     fn has_grant_proof(
         &self,
-        by: (&Identity, ZoneId),
+        identity: &Identity,
+        zone: ZoneId,
         found: ClaimRef,
         request: &ClientRequest,
     ) -> bool {
@@ -570,7 +574,7 @@ impl Node {
         let is_of_named = || match right_for_request(request) {
             RequiredRight::Locks { named, .. } => {
                 let mut named = named.into_iter();
-                named.any(|key| self.machine.is_grant_holding_lock(by.1, found, key))
+                named.any(|key| self.machine.is_grant_holding_lock(zone, found, key))
             }
             RequiredRight::Identity
             | RequiredRight::Everything(_)
@@ -578,14 +582,14 @@ impl Node {
             | RequiredRight::StoredCredential => false,
         };
         let is_grant = matches!(found, ClaimRef::Grant(_));
-        (!is_grant || is_of_named()) && self.plan_request(by, request.clone()).is_ok()
+        (!is_grant || is_of_named()) && self.plan_request(identity, zone, request.clone()).is_ok()
     }
 }
 
 /// Removes from a lock's view what the reader may not see, which are the other locks of its
 /// holders.
-pub(super) fn redact_lock_view(view: &mut LockView, sight: &PermittedLocks<'_>) {
+pub(super) fn redact_lock_view(view: &mut LockView, visible: &PermittedLocks<'_>) {
     for holder in &mut view.holders {
-        holder.others.retain(|key| sight.contains(key.as_bytes()));
+        holder.others.retain(|key| visible.contains(key.as_bytes()));
     }
 }

@@ -498,7 +498,7 @@ impl World {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: body,
+            body,
         };
         (tag, Input::request(tag, request))
     }

@@ -60,7 +60,7 @@ impl Watches {
     pub(super) fn awaits_first_search(&self, tag: Tag) -> bool {
         self.watchers
             .get(tag)
-            .is_some_and(|it| !it.has_begun_waiting())
+            .is_some_and(|watcher| !watcher.has_begun_waiting())
     }
 
     pub(super) fn visits(&self) -> u64 {
@@ -102,7 +102,8 @@ impl Node {
     pub(super) fn begin_watch(
         &mut self,
         tag: Tag,
-        (identity, zone): (&Identity, ZoneId),
+        identity: &Identity,
+        zone: ZoneId,
         Watch {
             what: mut target,
             wait_ms,
@@ -117,8 +118,9 @@ impl Node {
             query.after.get_or_insert(applied);
         }
         let wait = Duration::from_millis(wait_ms.min(WATCH_MS_MAX));
-        let by = (identity.clone(), zone);
-        self.watches.watchers.add(tag, by, target, wait);
+        self.watches
+            .watchers
+            .add(tag, identity.clone(), zone, target, wait);
         self.check_due_watchers();
         Ok(())
     }
@@ -188,7 +190,7 @@ impl Node {
                 WatcherCheck::Answer(reply) => self.end_watch(tag, reply),
                 WatcherCheck::Search(query) => {
                     let (identity, zone) = watcher.requester.clone();
-                    self.serve_query(tag, (&identity, zone), query, self.machine.stamp());
+                    self.serve_query(tag, &identity, zone, query, self.machine.stamp());
                 }
                 WatcherCheck::NoEvents => {
                     self.park_watcher(tag, EventId::end_of(self.machine.applied()));
@@ -203,9 +205,9 @@ impl Node {
         if let Err(failure) = self.check_serves(zone) {
             return WatcherCheck::Answer(Reply::Failed(failure));
         }
-        let sight = self.permitted_locks(identity, zone, Verb::Read);
+        let visible = self.permitted_locks(identity, zone, Verb::Read);
         if let Err(failure) =
-            self.check_watcher_rights(identity, zone, &watcher.target, sight.as_ref())
+            self.check_watcher_rights(identity, zone, &watcher.target, visible.as_ref())
         {
             return WatcherCheck::Answer(Reply::Failed(failure));
         }
@@ -277,7 +279,8 @@ impl Node {
     }
 
     pub(super) fn tick_watches(&mut self) {
-        let (now, watches) = (self.now, &mut self.watches);
+        let now = self.now;
+        let watches = &mut self.watches;
         let may_begin = !watches.watchers.has_multi_lock_due();
         let begins = watches.multi_due_at.take_if(|at| may_begin && *at <= now);
         if begins.is_some() {

@@ -161,7 +161,7 @@ schema! { answers [
     /// The shared configuration was changed.
     Configured {
         /// The new version of the configuration.
-        mark: ConfigVersion,
+        config_version: ConfigVersion,
     },
     /// The command was refused and changed nothing.
     Refused(Refusal),
@@ -181,12 +181,20 @@ pub struct TakenGrant {
 pub struct Blocker {
     /// The name of the holder.
     pub holder: Bytes,
-    /// The fence of its grant.
+    /// The fence of its grant. See also [`Self::is_waiter`].
     pub fence: Fence,
     /// The mode in which it holds the lock.
     pub mode: Mode,
     /// The rest of the lock delay in milliseconds, if the grant was lost. `None` if it is held.
     pub delay_ms: Option<u64>,
+}
+
+impl Blocker {
+    /// Whether this is a waiting claim for which a free device is kept. It follows the holders in a refusal, with the
+    /// fence 0, because earlier clients read only that list.
+    pub fn is_waiter(&self) -> bool {
+        self.fence == Fence::default()
+    }
 }
 
 /// Why a command was refused. Each reason has a code in the protocol.
@@ -416,7 +424,7 @@ impl Blocker {
     /// When the first of these permits returns, in milliseconds. `None` if that depends on a holder.
     pub fn first_return_ms(all: &[Self]) -> Option<u64> {
         // `None` sorts first. The times are rounded down.
-        Some(all.iter().map(|it| it.delay_ms).min()?? + 1)
+        Some(all.iter().map(|blocker| blocker.delay_ms).min()?? + 1)
     }
 }
 

@@ -450,10 +450,10 @@ impl Convert {
     fn check(&self) -> Result<(), &'static str> {
         check_wait_timeout(self.wait_ms)?;
         let mut parts = self.parts.iter();
-        parts.try_for_each(|it| {
-            it.mode
+        parts.try_for_each(|part| {
+            part.mode
                 .check()
-                .and(check_not_server_managed(&it.key, it.mode))
+                .and(check_not_server_managed(&part.key, part.mode))
         })
     }
 }

@@ -237,7 +237,9 @@ impl HistoryRecord<'_> {
 
     /// The fence and the start of the grant that this record ends, if it ends one.
     pub fn ended_grant(&self) -> Option<(Fence, TimeOfDay)> {
-        let event = self.lock_event().filter(|it| it.kind.is_grant_end())?;
+        let event = self
+            .lock_event()
+            .filter(|event| event.kind.is_grant_end())?;
         let began = self.time.minus(Duration::from_millis(event.elapsed_ms));
         Some((event.claim.fence()?, began))
     }
@@ -246,7 +248,7 @@ impl HistoryRecord<'_> {
     pub fn ended_wait(&self) -> Option<(TicketId, TimeOfDay)> {
         let event = self
             .lock_event()
-            .filter(|it| it.kind == LockEventKind::Left)?;
+            .filter(|event| event.kind == LockEventKind::Left)?;
         let began = self.time.minus(Duration::from_millis(event.elapsed_ms));
         Some((event.claim.ticket()?, began))
     }

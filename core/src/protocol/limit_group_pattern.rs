@@ -23,7 +23,8 @@ const ANY: Value = Value::Bytes(Vec::new());
 impl RawPair<'_> {
     /// The pair of a group that accepts every value of this name.
     pub(crate) const fn to_wildcard(self) -> Self {
-        let (tag, value) = (BYTES, &[]);
+        let tag = BYTES;
+        let value = &[];
         Self { tag, value, ..self }
     }
 }
@@ -62,8 +63,9 @@ impl Group {
     /// The warning for an override with this group, if one of its names may be mistyped: it gives a
     /// value to a name that its limit lacks, and none to a name that its limit has.
     pub fn doubt_as_override_of(&self, limit: &Self) -> Option<String> {
-        let (own, of_limit) = (self.pairs(), limit.pairs());
-        let is_of_limit = |name: &String| of_limit.iter().any(|(it, _)| it == name);
+        let own = self.pairs();
+        let of_limit = limit.pairs();
+        let is_of_limit = |name: &String| of_limit.iter().any(|(known, _)| known == name);
         let mut with_value = own.iter().filter(|(_, value)| value.is_some());
         let (extra, _) = with_value.find(|(name, _)| !is_of_limit(name))?;
         let mut without_value = own.iter().filter(|(_, value)| value.is_none());

@@ -196,9 +196,12 @@ pub(crate) fn decode_header_in_entry<'a>(
     command: &'a [u8],
 ) -> Result<CommandHeader<'a>, CodecError> {
     let from = &mut FieldReader::new(entry, command);
-    let (zone, principal) = (LogField::read_from(from)?, from.read_bytes()?);
-    let (client, command_id) = (LogField::read_from(from)?, LogField::read_from(from)?);
-    let (number, body) = (u16::read_from(from)?, from.read_nested()?);
+    let zone = LogField::read_from(from)?;
+    let principal = from.read_bytes()?;
+    let client = LogField::read_from(from)?;
+    let command_id = LogField::read_from(from)?;
+    let number = u16::read_from(from)?;
+    let body = from.read_nested()?;
     from.expect_end()?;
     let (validity, number, body) = if ENVELOPES.contains(&number)
         && let Ok((validity, number, body)) = decode_validity(number, body)

@@ -39,7 +39,7 @@ impl Pool {
         !labels.is_empty()
             && key.starts_with(&self.prefix)
             && self.labels.matches(labels)
-            && selector.is_none_or(|it| it.matches(key))
+            && selector.is_none_or(|selector| selector.matches(key))
             && (!has_reserved_pairs(key)
                 || selector.is_some_and(Selector::has_reserved_name)
                     && KeyKind::of(key) == KeyKind::Plain)

@@ -41,7 +41,7 @@ impl TagEdit {
     ///
     /// A name is not valid or is given twice, or they are too many.
     pub fn removing(self, names: &[impl AsRef<str>]) -> Result<Self, KeyError> {
-        let pairs = Vec::from_iter(names.iter().map(|it| (it.as_ref(), Value::U8(0))));
+        let pairs = Vec::from_iter(names.iter().map(|name| (name.as_ref(), Value::U8(0))));
         let removed = Tags::of(&pairs)?;
         Ok(Self { removed, ..self })
     }

@@ -45,7 +45,7 @@ impl<'a> From<&HistoryRecord<'a>> for FilteredClaim<'a> {
             lock: record.lock,
             holder: record.holder,
             user: record.user,
-            fence: record.lock_event().and_then(|it| it.claim.fence()),
+            fence: record.lock_event().and_then(|event| event.claim.fence()),
             item: record.item(),
         }
     }
@@ -97,5 +97,5 @@ fn contains_in_any_case(name: &[u8], part: &str) -> bool {
     part.is_empty()
         || name
             .windows(part.len())
-            .any(|it| it.eq_ignore_ascii_case(part.as_bytes()))
+            .any(|window| window.eq_ignore_ascii_case(part.as_bytes()))
 }

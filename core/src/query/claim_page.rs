@@ -102,12 +102,12 @@ pub struct ClaimPage<Id, Period> {
 impl ClaimEnd {
     /// The name of who ended it, if that is known.
     pub fn by(&self) -> Option<&str> {
-        Some(self.cause.as_ref()?.by.as_str()).filter(|it| !it.is_empty())
+        Some(self.cause.as_ref()?.by.as_str()).filter(|name| !name.is_empty())
     }
 
     /// Why it ended, if that is known.
     pub fn reason(&self) -> Option<&str> {
-        Some(self.cause.as_ref()?.reason.as_str()).filter(|it| !it.is_empty())
+        Some(self.cause.as_ref()?.reason.as_str()).filter(|reason| !reason.is_empty())
     }
 }
 
@@ -132,15 +132,18 @@ impl ClaimPeriod for WaitPeriod {
 
     fn merge(&mut self, later: Self) {
         if !self.pool.is_empty() {
-            self.locks.retain(|_, it| it.end.is_some());
+            self.locks.retain(|_, lock| lock.end.is_some());
         }
         for (key, wait) in later.locks {
             let is_skipped = wait
                 .end
                 .as_ref()
-                .is_some_and(|it| it.outcome == Outcome::Skipped && it.cause.is_none());
-            let has_returned =
-                is_skipped && self.locks.get(&key).is_some_and(|it| it.end.is_none());
+                .is_some_and(|end| end.outcome == Outcome::Skipped && end.cause.is_none());
+            let has_returned = is_skipped
+                && self
+                    .locks
+                    .get(&key)
+                    .is_some_and(|known| known.end.is_none());
             if !has_returned {
                 self.locks.insert(key, wait);
             }
@@ -216,7 +219,7 @@ impl GrantPage {
     /// Sets the mode of a lock of a grant, if that is on the page. Returns whether it was another one.
     pub fn set_mode(&mut self, fence: Fence, lock: &[u8], mode: Mode) -> bool {
         let grant = self.claims.get_mut(&fence);
-        let mut locks = grant.into_iter().flat_map(|it| &mut it.locks);
+        let mut locks = grant.into_iter().flat_map(|grant| &mut grant.locks);
         let found = locks.find(|(key, _)| key.as_bytes() == lock);
         found.is_some_and(|(_, known)| core::mem::replace(known, mode) != mode)
     }

@@ -89,8 +89,8 @@ impl Scope {
     ) -> Option<&'a [Key]> {
         let start = [PATH_START, escaped_path_prefix(prefix_key)?].concat();
         let all = self.named_locks(filter)?;
-        let later = all.get(all.partition_point(|it| *it.as_bytes() < *start)..)?;
-        later.get(..later.partition_point(|it| it.as_bytes().starts_with(&start)))
+        let later = all.get(all.partition_point(|key| *key.as_bytes() < *start)..)?;
+        later.get(..later.partition_point(|key| key.as_bytes().starts_with(&start)))
     }
 
     /// Whether it may have paths that begin with a prefix, if `prefix_key` is the key of one.
@@ -98,9 +98,11 @@ impl Scope {
         let Self::Locks { prefix, selector } = self else {
             return false;
         };
-        let start = escaped_path_prefix(prefix_key).map(|it| [PATH_START, it].concat());
-        start.is_some_and(|it| it.starts_with(prefix) || prefix.starts_with(&it))
-            && selector.as_ref().is_none_or(|it| it.matches(prefix_key))
+        let start = escaped_path_prefix(prefix_key).map(|escaped| [PATH_START, escaped].concat());
+        start.is_some_and(|start| start.starts_with(prefix) || prefix.starts_with(&start))
+            && selector
+                .as_ref()
+                .is_none_or(|selector| selector.matches(prefix_key))
     }
 }
 

@@ -54,9 +54,9 @@ pub fn list_lock_events(
     machine: &Machine,
     zone: ZoneId,
     query: &EventQuery,
-    sight: &PermittedLocks<'_>,
+    visible: &PermittedLocks<'_>,
 ) -> EventPage {
-    let is_meant = |key: &[u8]| query.of.contains(key) && sight.contains(key);
+    let is_meant = |key: &[u8]| query.of.contains(key) && visible.contains(key);
     machine.lock_event_page(zone, query.after, query.limit, is_meant)
 }
 
@@ -77,6 +77,6 @@ impl QueryReader<'_> {
         };
         let begin = || EventSearch::new(self.machine, self.zone, query.after, query.limit);
         let search = progress.events.get_or_insert_with(begin);
-        search.resume(self.machine, (&is_meant, passes), budget)
+        search.resume(self.machine, &is_meant, passes, budget)
     }
 }

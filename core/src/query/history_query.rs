@@ -154,7 +154,7 @@ impl LiveClaimQuery {
             holder: hold.holder,
             user: hold.user,
             fence: Some(hold.fence),
-            item: hold.attempt.map(|it| it.item),
+            item: hold.attempt.map(|attempt| attempt.item),
         };
         let is_selected = |began: &_| self.began.contains(began) && self.filter.matches(claim);
         let Some(began) = hold.began.filter(is_selected) else {

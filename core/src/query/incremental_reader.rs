@@ -51,13 +51,13 @@ impl<'a> QueryReader<'a> {
     pub(super) const fn new(
         machine: &'a Machine,
         zone: ZoneId,
-        sight: &'a PermittedLocks<'a>,
+        visible: &'a PermittedLocks<'a>,
         now: ClusterTime,
     ) -> Self {
         Self {
             machine,
             zone,
-            visible: sight,
+            visible,
             now,
         }
     }

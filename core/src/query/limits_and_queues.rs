@@ -131,9 +131,9 @@ pub fn list_limits(
     machine: &Machine,
     zone: ZoneId,
     query: &LimitQuery,
-    sight: &PermittedLocks<'_>,
+    visible: &PermittedLocks<'_>,
 ) -> Result<RowPage<LimitView>, Refusal> {
-    let reader = QueryReader::new(machine, zone, sight, machine.stamp());
+    let reader = QueryReader::new(machine, zone, visible, machine.stamp());
     QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_limit_list(query, progress, budget)
     })
@@ -142,11 +142,12 @@ pub fn list_limits(
 /// Lists the items of a queue whose channels the reader may see.
 pub fn list_queue_items(
     machine: &Machine,
-    (zone, query): (ZoneId, &ItemQuery),
-    sight: &PermittedLocks<'_>,
+    zone: ZoneId,
+    query: &ItemQuery,
+    visible: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> RowPage<ItemView> {
-    let reader = QueryReader::new(machine, zone, sight, now);
+    let reader = QueryReader::new(machine, zone, visible, now);
     QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_item_list(query, progress, budget)
     })
@@ -160,7 +161,9 @@ impl QueryReader<'_> {
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<Result<RowPage<LimitView>, Refusal>> {
-        let (machine, zone, name) = (self.machine, self.zone, query.name.as_deref());
+        let machine = self.machine;
+        let zone = self.zone;
+        let name = query.name.as_deref();
         if let Some(pairs) = &query.pairs {
             let mut rows = machine.applicable_limit_views(zone, pairs)?;
             for row in &mut rows {
@@ -235,7 +238,8 @@ impl<'a> RowSource for LimitRows<'a> {
     }
 
     fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = &'a Limit> + use<'a> {
-        let (reader, query) = (self.reader, self.query);
+        let reader = self.reader;
+        let query = self.query;
         let name = query.name.as_deref();
         let after = query.paging.index_cursor();
         let after = after.map(|key| reserved_pair_text(key.as_bytes(), LIMIT_NAME));
@@ -244,8 +248,8 @@ impl<'a> RowSource for LimitRows<'a> {
         });
         let from = after.map_or(name.map_or(Unbounded, Included), Excluded);
         let all = reader.machine.limits_from(reader.zone, from);
-        all.take_while(move |it| {
-            name.is_none_or(|name| *it.name == *name || it.overridden_name() == Some(name))
+        all.take_while(move |limit| {
+            name.is_none_or(|name| *limit.name == *name || limit.overridden_name() == Some(name))
         })
     }
 
@@ -319,12 +323,14 @@ impl<'a> RowSource for ItemRows<'a> {
     }
 
     fn rows(&self, visited: Option<&u64>) -> impl Iterator<Item = &'a Item> + use<'a> {
-        let (reader, query) = (self.reader, self.query);
+        let reader = self.reader;
+        let query = self.query;
         let after = query.paging.index_cursor().and_then(parse_item_cursor);
         let after = visited.copied().or(after.map(|(_, id)| id));
         let from = after.map_or(Unbounded, |id| Excluded(ItemId::new(id)));
-        let queue = (reader.zone, query.queue.queue());
-        reader.machine.items_from(queue, from)
+        reader
+            .machine
+            .items_from(reader.zone, query.queue.queue(), from)
     }
 
     fn row_name(item: &Self::Row) -> u64 {
@@ -382,7 +388,8 @@ impl<'a> RowSource for QueueRows<'a> {
     fn rows(&self, visited: Option<&String>) -> impl Iterator<Item = Key> + use<'a> {
         let after = self.paging.index_cursor().map(Key::queue);
         let after = visited.map(String::as_str).or(after);
-        let (reader, from) = (self.reader, after.map_or(Unbounded, Excluded));
+        let reader = self.reader;
+        let from = after.map_or(Unbounded, Excluded);
         let names = reader.machine.work_queue_names_from(reader.zone, from);
         names.map(QueueView::key_for_queue_name)
     }
@@ -407,7 +414,8 @@ impl<'a> RowSource for QueueRows<'a> {
     }
 
     fn view(&self, pairs: &Key) -> Option<QueueView> {
-        let (reader, name) = (self.reader, pairs.queue());
+        let reader = self.reader;
+        let name = pairs.queue();
         reader
             .machine
             .work_queue_view(reader.zone, name, reader.now)

@@ -74,7 +74,7 @@ struct LockRows<'a> {
 
 impl<'a> LockRows<'a> {
     fn wanted_holder(&self) -> Option<&'a HeldBy> {
-        Some(self.search?.held_by()).filter(|it| **it != HeldBy::default())
+        Some(self.search?.held_by()).filter(|wanted| **wanted != HeldBy::default())
     }
 
     fn has_wanted_holder(&mut self, lock: &StoredLock<'_>, budget: &mut ReadBudget) -> Poll<bool> {
@@ -133,7 +133,8 @@ impl<'a> RowSource for LockRows<'a> {
     }
 
     fn rows(&self, visited: Option<&Vec<u8>>) -> impl Iterator<Item = Self::Row> + use<'a> {
-        let (reader, listing) = (self.reader, self.listing);
+        let reader = self.reader;
+        let listing = self.listing;
         let prefix: &[u8] = &listing.prefix;
         let after = listing
             .after
@@ -167,12 +168,14 @@ impl<'a> RowSource for LockRows<'a> {
     }
 
     fn is_selected(&mut self, lock: &Self::Row, budget: &mut ReadBudget) -> Poll<bool> {
-        let (listing, sight) = (self.listing, self.reader.visible);
-        let (selector, labels) = (listing.selector.as_ref(), listing.labels.as_ref());
+        let listing = self.listing;
+        let visible = self.reader.visible;
+        let selector = listing.selector.as_ref();
+        let labels = listing.labels.as_ref();
         let tolerates = listing.tolerates.as_ref();
         budget.charge_byte_scans(
             lock.key(),
-            selector_term_count(selector) + sight.pattern_count(),
+            selector_term_count(selector) + visible.pattern_count(),
         );
         if self.has_metadata_filter() {
             budget.charge_byte_scans(lock.labels(), selector_term_count(labels));
@@ -184,7 +187,7 @@ impl<'a> RowSource for LockRows<'a> {
             let taints = machine.untolerated_taints(self.reader.zone, lock.key(), tolerates);
             taints.is_none()
         };
-        let is_selected = sight.contains(lock.key())
+        let is_selected = visible.contains(lock.key())
             && matches_prefix_and_selector(lock.key(), &listing.prefix, selector)
             && labels.is_none_or(|labels| labels.matches(lock.labels()))
             && (labels.is_none() || !lock.labels().is_empty() || !selects_only_devices(labels))
@@ -195,8 +198,13 @@ impl<'a> RowSource for LockRows<'a> {
                 .is_none_or(|search| search.matches(lock, budget));
         let is_selected = is_selected && ready!(self.has_wanted_holder(lock, budget));
         if is_selected && lock.is_shared() {
-            let (machine, lock) = (self.reader.machine, (self.reader.zone, lock.key()));
-            ready!(machine.skip_expired_holders(lock, self.holders, budget));
+            let machine = self.reader.machine;
+            ready!(machine.skip_expired_holders(
+                self.reader.zone,
+                lock.key(),
+                self.holders,
+                budget
+            ));
         }
         Poll::Ready(is_selected)
     }
@@ -220,7 +228,7 @@ impl<'a> RowSource for LockRows<'a> {
             && !view
                 .holders
                 .iter()
-                .any(|it| wanted.matches(&it.owner, &it.user))
+                .any(|holder| wanted.matches(&holder.owner, &holder.user))
         {
             let fence = *self.sought.get(lock.key())?;
             let held = machine.verify_grant(zone, &view.key, fence, now).held?;

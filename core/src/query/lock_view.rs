@@ -14,8 +14,10 @@ impl QueryReader<'_> {
         progress: &mut QueryProgress,
         budget: &mut ReadBudget,
     ) -> Poll<LockView> {
-        let (machine, zone, holders) = (self.machine, self.zone, &mut progress.holders);
-        ready!(machine.skip_expired_holders((zone, key.as_bytes()), holders, budget));
+        let machine = self.machine;
+        let zone = self.zone;
+        let holders = &mut progress.holders;
+        ready!(machine.skip_expired_holders(zone, key.as_bytes(), holders, budget));
         Poll::Ready(machine.lock_view_after_holder_search(zone, key.clone(), holders, self.now))
     }
 }
@@ -32,7 +34,9 @@ pub(crate) fn lock_text_bytes(view: &LockView) -> usize {
         metadata.value.len() + metadata.labels.as_bytes().len() + metadata.taints.as_bytes().len()
     });
     let prefix = view.tainted_prefix.as_ref();
-    let prefix = prefix.map_or(0, |it| it.prefix.len() + it.taints.as_bytes().len());
+    let prefix = prefix.map_or(0, |prefix| {
+        prefix.prefix.len() + prefix.taints.as_bytes().len()
+    });
     view.key.as_bytes().len() + metadata + prefix + people.sum::<usize>()
 }
 

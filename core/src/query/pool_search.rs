@@ -190,9 +190,9 @@ impl PoolReader<'_> {
             } else {
                 Rank::Free
             };
-            let is_worth_ranking = |it: &StoredLock<'_>| scan.seeks_taken || it.is_idle();
-            if let Some(lock) =
-                sample.filter(|it| is_worth_ranking(it) && self.rank(it, budget) == Some(wanted))
+            let is_worth_ranking = |lock: &StoredLock<'_>| scan.seeks_taken || lock.is_idle();
+            if let Some(lock) = sample
+                .filter(|lock| is_worth_ranking(lock) && self.rank(lock, budget) == Some(wanted))
             {
                 return Poll::Ready(Some(lock.key().to_vec()));
             }
@@ -271,10 +271,12 @@ impl PoolReader<'_> {
     }
 
     fn build_page(&self, best: &BTreeSet<Candidate>, budget: &mut ReadBudget) -> Page {
-        let is_forbidden = |it: &Candidate| it.rank == Rank::Forbidden;
+        let is_forbidden = |candidate: &Candidate| candidate.rank == Rank::Forbidden;
         let has_no_other = best.first().is_some_and(is_forbidden);
-        let named = best.iter().filter(|it| has_no_other || !is_forbidden(it));
-        let rows = fitting_keys(named.map(|it| it.key.clone()))
+        let named = best
+            .iter()
+            .filter(|candidate| has_no_other || !is_forbidden(candidate));
+        let rows = fitting_keys(named.map(|candidate| candidate.key.clone()))
             .into_iter()
             .map(|key| {
                 budget.charge_row(key.as_bytes().len());
@@ -310,7 +312,12 @@ impl PoolScan {
     }
 
     fn add(&mut self, mut rank: Rank, key: &[u8], seed: u64) {
-        if self.seeks_taken && self.best.iter().any(|it| it.key.as_bytes() == key) {
+        if self.seeks_taken
+            && self
+                .best
+                .iter()
+                .any(|candidate| candidate.key.as_bytes() == key)
+        {
             return;
         }
         let mut order = hash64_seeded(seed, key);

@@ -62,7 +62,7 @@ impl QueryReader<'_> {
         let now = self.now;
         let next = machine.next_request_seq(zone, id)?;
         let (_, last) = progress.grant.get_or_insert((id, after));
-        let grants = machine.session_held_locks_after((zone, id), *last);
+        let grants = machine.session_held_locks_after(zone, id, *last);
         for (fence, _) in grants.take_while(|(fence, _)| *fence <= after) {
             *last = fence;
             budget.charge_record();
@@ -70,7 +70,7 @@ impl QueryReader<'_> {
         }
         let session = machine.session_view(zone, id, now);
         let session = session.ok_or(Refusal::SessionGone)?;
-        let grants = machine.session_grant_views((zone, id), *last, now);
+        let grants = machine.session_grant_views(zone, id, *last, now);
         let grants = grants.map(|grant| (machine.item_view_by_fence(zone, grant.fence), grant));
         let (page, more) = take_page(PAGE_MAX, grants, grant_text_bytes, budget);
         let (items, grants): (Vec<_>, _) = page.into_iter().unzip();
@@ -83,7 +83,7 @@ impl QueryReader<'_> {
         let window = usize::try_from(SESSION_WINDOW).unwrap_or(PAGE_MAX);
         let bytes = window * (KEY_BYTES_MAX + HOLDER_BYTES_MAX);
         let (waiting, _) =
-            take_page_within_bytes((bytes, PAGE_MAX), waiting, waiting_text_bytes, budget);
+            take_page_within_bytes(bytes, PAGE_MAX, waiting, waiting_text_bytes, budget);
         Poll::Ready(Ok(SessionContents {
             session: id,
             identifier: session.identifier,

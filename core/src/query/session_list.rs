@@ -36,7 +36,7 @@ impl SessionQuery {
 
 impl QueryReader<'_> {
     /// Continues to list the sessions that `query` selects, at most its limit and `PAGE_MAX`. A
-    /// reader with limited sight only gets sessions with a lock that it may see, and only those locks.
+    /// reader with limited permissions only gets sessions with a lock that it may see, and only those locks.
     pub(crate) fn poll_session_list(
         self,
         query: &SessionQuery,
@@ -64,10 +64,13 @@ struct SessionRows<'a> {
 impl SessionRows<'_> {
     /// Whether a session holds or wants a lock that the reader may see.
     fn is_visible(&mut self, id: SessionId, budget: &mut ReadBudget) -> Poll<bool> {
-        let (reader, session) = (self.reader, (self.reader.zone, id));
+        let reader = self.reader;
         let last = self.grant.filter(|(of, _)| *of == id);
         let (_, last) = last.unwrap_or_default();
-        for (fence, mut keys) in reader.machine.session_held_locks_after(session, last) {
+        for (fence, mut keys) in reader
+            .machine
+            .session_held_locks_after(self.reader.zone, id, last)
+        {
             budget.charge_record();
             if keys.any(|key| reader.is_lock_visible(key, budget)) {
                 return Poll::Ready(true);
@@ -75,7 +78,7 @@ impl SessionRows<'_> {
             self.grant = Some((id, fence));
             ready!(budget.yield_if_exhausted());
         }
-        let mut requested = reader.machine.session_requested_locks(session);
+        let mut requested = reader.machine.session_requested_locks(self.reader.zone, id);
         Poll::Ready(requested.any(|key| reader.is_lock_visible(key, budget)))
     }
 }
@@ -107,7 +110,8 @@ impl<'a> RowSource for SessionRows<'a> {
     }
 
     fn is_selected(&mut self, id: &SessionId, budget: &mut ReadBudget) -> Poll<bool> {
-        let (reader, query) = (self.reader, self.query);
+        let reader = self.reader;
+        let query = self.query;
         let name = reader.machine.session_identifier(reader.zone, *id);
         let Some(name) = name.filter(|name| name.starts_with(&query.prefix)) else {
             return Poll::Ready(false);
@@ -125,12 +129,13 @@ impl<'a> RowSource for SessionRows<'a> {
     }
 
     fn view(&self, id: &SessionId) -> Option<SessionView> {
-        let (machine, zone) = (self.reader.machine, self.reader.zone);
+        let machine = self.reader.machine;
+        let zone = self.reader.zone;
         let mut view = machine.session_view(zone, *id, self.reader.now)?;
         let is_seen = |key: &[u8]| self.reader.visible.contains(key);
         view.locks.retain(|key| is_seen(key.as_bytes()));
         view.tickets
-            .retain(|it| !machine.names_hidden_lock(zone, *it, self.reader.visible));
+            .retain(|ticket| !machine.names_hidden_lock(zone, *ticket, self.reader.visible));
         Some(view)
     }
 

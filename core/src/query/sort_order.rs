@@ -129,7 +129,8 @@ impl Order {
 
     /// Bytes that sort as the lock does in this order. They do not depend on its zone.
     pub fn sort_key_of(&self, lock: &super::LockView) -> Vec<u8> {
-        let (mut sort_key, waiting) = (Vec::new(), u32::try_from(lock.waiting).unwrap_or(u32::MAX));
+        let mut sort_key = Vec::new();
+        let waiting = u32::try_from(lock.waiting).unwrap_or(u32::MAX);
         let waiting = if self.is_by_queue_length() {
             waiting
         } else {

@@ -21,10 +21,10 @@ fn sessions(
     machine: &Machine,
     zone: ZoneId,
     query: &SessionQuery,
-    sight: &PermittedLocks<'_>,
+    visible: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> RowPage<SessionView> {
-    let reader = QueryReader::new(machine, zone, sight, now);
+    let reader = QueryReader::new(machine, zone, visible, now);
     QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_session_list(query, progress, budget)
     })
@@ -34,10 +34,10 @@ fn waiting(
     machine: &Machine,
     zone: ZoneId,
     query: &TicketQuery,
-    sight: &PermittedLocks<'_>,
+    visible: &PermittedLocks<'_>,
     now: ClusterTime,
 ) -> RowPage<BlockedView> {
-    let reader = QueryReader::new(machine, zone, sight, now);
+    let reader = QueryReader::new(machine, zone, visible, now);
     QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_waiting_claims(query, progress, budget)
     })
@@ -547,8 +547,8 @@ fn a_session_hears_of_all_that_it_waits_with() {
         &claims.collect::<Vec<_>>(),
     );
     machine.apply(Slot::new(2), &entry, &mut Vec::new());
-    let sight = PermittedLocks::ALL;
-    let reader = QueryReader::new(&machine, zone, &sight, ClusterTime::ZERO);
+    let visible = PermittedLocks::ALL;
+    let reader = QueryReader::new(&machine, zone, &visible, ClusterTime::ZERO);
     let of = QueryProgress::run_to_completion(|progress, budget| {
         reader.poll_session_contents(session, Fence::default(), progress, budget)
     });

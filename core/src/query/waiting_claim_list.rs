@@ -73,7 +73,8 @@ impl<'a> RowSource for TicketRows<'a> {
     }
 
     fn find(&self, id: &u64) -> Option<TicketId> {
-        let (reader, id) = (self.reader, TicketId::new(*id));
+        let reader = self.reader;
+        let id = TicketId::new(*id);
         reader
             .machine
             .lock_keys_of_ticket(reader.zone, id)
@@ -91,7 +92,7 @@ impl<'a> RowSource for TicketRows<'a> {
             .query
             .booked_by
             .as_ref()
-            .is_some_and(|it| booked_by != Some(it.as_bytes()))
+            .is_some_and(|wanted| booked_by != Some(wanted.as_bytes()))
         {
             return Poll::Ready(false);
         }
@@ -123,7 +124,7 @@ impl<'a> RowSource for TicketRows<'a> {
                 .claim
                 .parts
                 .iter()
-                .filter(|it| reader.visible.contains(it.key.as_bytes()));
+                .filter(|part| reader.visible.contains(part.key.as_bytes()));
             let parts = LockSet::new(parts.cloned().collect()).ok()?;
             view.kept_locks.retain(|key| parts.of(key).is_some());
             view.kept_for.take_if(|_| parts != view.claim.parts);
@@ -134,8 +135,12 @@ impl<'a> RowSource for TicketRows<'a> {
 
     fn text_bytes(view: &BlockedView) -> usize {
         let by = view.by.iter();
-        let by =
-            by.map(|it| it.key.as_bytes().len() + it.holder.len() + it.user.len() + it.owner.len());
+        let by = by.map(|blocker| {
+            blocker.key.as_bytes().len()
+                + blocker.holder.len()
+                + blocker.user.len()
+                + blocker.owner.len()
+        });
         let locks = view
             .tainted_locks
             .iter()

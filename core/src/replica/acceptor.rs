@@ -196,7 +196,8 @@ impl Replica {
         &mut self,
         from: NodeId,
         ballot: Ballot,
-        (first, goes_on): (Option<Slot>, bool),
+        first: Option<Slot>,
+        goes_on: bool,
         out: &mut Vec<Effect>,
     ) {
         // A message of a later epoch starts catching up, never a promise (rule 28).
@@ -241,7 +242,9 @@ impl Replica {
     /// valid if slots are decided between two parts. Decided slots are not reported (rule 2).
     pub(super) fn build_promise_part(&self, from: Slot, bytes_max: usize) -> PromisePart {
         let first = from.max(self.log.decided().next());
-        let (mut reports, mut bytes, mut next) = (Vec::new(), 0, None);
+        let mut reports = Vec::new();
+        let mut bytes = 0;
+        let mut next = None;
         for (slot, open) in self.log.open_slots_from(first) {
             bytes += open.entry.bytes().len();
             if bytes > bytes_max && !reports.is_empty() {

@@ -68,7 +68,8 @@ impl SkewDetector {
         &mut self,
         node: NodeId,
         clock_ns: u64,
-        (number, sent_at): (u64, HostTime),
+        number: u64,
+        sent_at: HostTime,
         now: HostTime,
     ) {
         let round_trip_max = EXTENDED_ROUND_TRIP_MAX.min(self.timeout.extend(ROUND_TRIP_MAX));

@@ -127,7 +127,8 @@ impl Replica {
         // Acknowledgements only cover slots above this leader's base. How far a voter has come
         // below the base, it reports in its pongs. The leader too may have learned such slots only
         // a moment ago.
-        let (peers, base) = (&self.peers, leading.base_slot());
+        let peers = &self.peers;
+        let base = leading.base_slot();
         let has_base = |node| {
             let peer = || peers.get(&node).map_or(Slot::new(0), |peer| peer.decided);
             let decided = if node == me { own } else { peer() };

@@ -91,7 +91,7 @@ impl Replica {
             round: self.rounds.round(),
             beat: self.election.freshest_beat(),
             decided: self.commit_slot(),
-            mark: self.config.shared().version(),
+            config_version: self.config.shared().version(),
             digest: self.digest,
         };
         out.push(Effect::send(to, message));
@@ -156,13 +156,15 @@ impl Replica {
             return;
         };
         leading.on_promise_reported(pong.promised, now);
-        let (ballot, first_round) = (leading.ballot(), leading.first_ping_round());
+        let ballot = leading.ballot();
+        let first_round = leading.first_ping_round();
         // A voter that promised a higher ballot, durably or not, no longer confirms this leader.
         if pong.promised <= ballot && pong.round >= first_round && pong.round > peer.confirmed {
             peer.confirmed = pong.round;
             if let Some(sent_at) = self.rounds.sent_at(pong.round) {
-                let round = (pong.round, sent_at);
-                leading.skew.on_peer_clock(from, pong.clock_ns, round, now);
+                leading
+                    .skew
+                    .on_peer_clock(from, pong.clock_ns, pong.round, sent_at, now);
                 if self.config.is_voter(from) {
                     leading
                         .clock

@@ -454,7 +454,9 @@ impl Replica {
         let Role::Leading(leading) = &self.role else {
             return Slot::new(0);
         };
-        let (ballot, base, slot) = (leading.ballot, leading.base, leading.next);
+        let ballot = leading.ballot;
+        let base = leading.base;
+        let slot = leading.next;
         let bytes = entry.bytes().len();
         let record = self.accept_entry(ballot, base, slot, entry, out);
         if let Role::Leading(leading) = &mut self.role {
@@ -523,7 +525,8 @@ impl Replica {
         if reached > leading.commit {
             leading.commit_upto(reached, self.now, out);
         }
-        let (commit, ballot) = (leading.commit, leading.ballot);
+        let commit = leading.commit;
+        let ballot = leading.ballot;
         self.decide_upto(commit, ballot);
         // Slots that this server learned as decided before it led, above a gap, are decided with
         // it.

@@ -61,7 +61,8 @@ impl Fitness {
     }
 
     pub(super) fn is_much_slower_than(self, other: Self) -> bool {
-        let (mine, theirs) = (self.disk_latency(), other.disk_latency());
+        let mine = self.disk_latency();
+        let theirs = other.disk_latency();
         mine > theirs * SLOW_TIMES && mine > theirs + SLOW_BY
     }
 
@@ -171,7 +172,8 @@ impl Replica {
 
     /// This server's own fitness, for its pongs.
     pub(super) fn fitness(&self) -> Fitness {
-        let (disk, now) = (&self.disk, self.now);
+        let disk = &self.disk;
+        let now = self.now;
         let takes = disk.write_latency(now).max(disk.read_hang_time(now));
         Fitness {
             reaches_quorum: self.can_reach_quorum(),

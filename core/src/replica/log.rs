@@ -68,7 +68,9 @@ impl MemoryLog {
             ..Self::default()
         };
         for found in recovered.into_iter().filter(|found| found.slot > decided) {
-            let (slot, ballot, entry) = (found.slot, found.ballot, found.entry);
+            let slot = found.slot;
+            let ballot = found.ballot;
+            let entry = found.entry;
             let is_old = ballot.is_some_and(|ballot| ballot.epoch < membership.epoch());
             if is_old && slot > membership.base() {
                 continue;
@@ -118,7 +120,8 @@ impl MemoryLog {
 
     /// The number and the bytes of decided entries in memory, with their limits.
     pub(super) fn window_usage(&self) -> (QueueUsage, QueueUsage) {
-        let (slots, bytes) = (self.window.len(), self.window_bytes);
+        let slots = self.window.len();
+        let bytes = self.window_bytes;
         (
             QueueUsage::new("decided slots in memory", slots, self.bounds.slots_max),
             QueueUsage::new("decided bytes in memory", bytes, self.bounds.bytes_max),
@@ -261,7 +264,8 @@ impl MemoryLog {
     /// Consecutive decided entries from `from` on, of at most `bytes_max` bytes, but at least one.
     pub(super) fn decided_entries_from(&self, from: Slot, bytes_max: usize) -> Vec<Entry> {
         let mut entries = Vec::new();
-        let (mut slot, mut bytes) = (from, 0);
+        let mut slot = from;
+        let mut bytes = 0;
         while let Some(entry) = self.decided_entry(slot) {
             bytes += entry.bytes().len();
             if bytes > bytes_max && !entries.is_empty() {

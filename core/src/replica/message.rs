@@ -93,7 +93,7 @@ pub enum Message {
         /// The slot up to which everything is decided.
         decided: Slot,
         /// The version of the shared configuration that the sender has applied.
-        mark: ConfigVersion,
+        config_version: ConfigVersion,
         /// The digest of the sender's state. `None` if it keeps no locks.
         digest: Option<StateDigest>,
     },

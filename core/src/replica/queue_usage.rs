@@ -50,7 +50,8 @@ impl Replica {
             .log
             .open_slots()
             .filter(|(_, open)| open.ballot.is_some());
-        let (chunks, reads) = (self.transfer.unwritten_chunk_count(), self.reads.len());
+        let chunks = self.transfer.unwritten_chunk_count();
+        let reads = self.reads.len();
         vec![
             window,
             bytes,

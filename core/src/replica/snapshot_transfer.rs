@@ -326,7 +326,8 @@ impl Replica {
     pub fn send_chunk(
         &self,
         peer: NodeId,
-        (id, index): (SnapshotId, u32),
+        id: SnapshotId,
+        index: u32,
         bytes: Option<Bytes>,
         out: &mut Vec<Effect>,
     ) {
@@ -496,7 +497,9 @@ impl Replica {
     /// Goes on with another source, from the first missing chunk. If every reachable peer was asked
     /// in vain, no peer has the snapshot any more. An older one and the log after it must do.
     fn switch_snapshot_source(&mut self, out: &mut Vec<Effect>) {
-        let (now, there, peers) = (self.now, self.reachable_peers_or_all(), self.peers.len());
+        let now = self.now;
+        let there = self.reachable_peers_or_all();
+        let peers = self.peers.len();
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
@@ -531,7 +534,8 @@ impl Replica {
         let Some(incoming) = &mut self.transfer.incoming else {
             return;
         };
-        let (id, source) = (incoming.id, incoming.source);
+        let id = incoming.id;
+        let source = incoming.source;
         for index in incoming.next_chunks_to_request() {
             out.push(Effect::send(source, Message::SnapshotGet { id, index }));
         }

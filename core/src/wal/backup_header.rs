@@ -87,7 +87,8 @@ impl BackupHeader {
         }
         let rest = bytes.get(MAGIC.len()..HEADER_BYTES);
         let mut from = rest.ok_or(HeaderError::Damaged)?;
-        let (version, crc) = (from.get_u32_le(), from.get_u32_le());
+        let version = from.get_u32_le();
+        let crc = from.get_u32_le();
         if version != VERSION {
             return Err(HeaderError::Version(version));
         }

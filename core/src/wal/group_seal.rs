@@ -168,14 +168,18 @@ impl Seal {
         let boot = Boot::new(head.get_u64_le());
         let number = head.get_u64_le();
         let through = RecordNo::new(head.get_u64_le());
-        let (start, before_start) = (Lsn::new(head.get_u64_le()), Lsn::new(head.get_u64_le()));
+        let start = Lsn::new(head.get_u64_le());
+        let before_start = Lsn::new(head.get_u64_le());
         let before_end = GroupEnd {
             lsn: Lsn::new(head.get_u64_le()),
             chain: head.get_u32_le(),
         };
         let mut count = || to_usize(head.get_u32_le());
-        let (records, before_records) = (count(), count());
-        let (zeros, before_zeros, unused) = (count(), count(), count());
+        let records = count();
+        let before_records = count();
+        let zeros = count();
+        let before_zeros = count();
+        let unused = count();
         let expected = (records.saturating_add(before_records))
             .saturating_mul(RECORD_BYTES)
             .saturating_add(zeros.saturating_add(before_zeros).saturating_mul(RUN_BYTES));
@@ -230,7 +234,8 @@ fn get_summary(
 }
 
 fn get_seal_entry(from: &mut &[u8]) -> Option<SealEntry> {
-    let (back, len) = (from.get_u32_le(), from.get_u32_le());
+    let back = from.get_u32_le();
+    let len = from.get_u32_le();
     let kind = RecordKind::from_code(from.get_u8());
     from.advance(3);
     Some(SealEntry {

@@ -148,7 +148,9 @@ impl RecordHeader {
         if found != expected {
             return Err(DamageKind::HeadCrc { expected, found });
         }
-        let (kind, flags, version) = (from.get_u8(), from.get_u8(), from.get_u16_le());
+        let kind = from.get_u8();
+        let flags = from.get_u8();
+        let version = from.get_u16_le();
         if version != VERSION {
             return Err(DamageKind::Version { found: version });
         }

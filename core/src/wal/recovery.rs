@@ -400,7 +400,8 @@ impl Recovery {
         let superblock = self.superblock;
         let at = self.at.ok_or(missing_segment(superblock.first_segment))?;
         let recovered = self.records.finish(&superblock)?;
-        let (identity, boot) = (superblock.identity, superblock.boot);
+        let identity = superblock.identity;
+        let boot = superblock.boot;
         Ok(LogTail {
             verdict: self
                 .dropped

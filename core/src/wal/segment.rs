@@ -157,7 +157,8 @@ impl SegmentHeader {
             return Err(wrong("its version is not 1"));
         }
         let identity = get_identity(&mut body);
-        let (number, bytes) = (SegmentNo::new(body.get_u64_le()), body.get_u64_le());
+        let number = SegmentNo::new(body.get_u64_le());
+        let bytes = body.get_u64_le();
         let first = Lsn::new(body.get_u64_le());
         let before = GroupEnd {
             lsn: Lsn::new(body.get_u64_le()),

@@ -229,7 +229,8 @@ impl ReadPlan {
     pub fn collect_entries(&mut self, piece: &LogPiece, bytes: &[u8]) -> Result<(), LogDamage> {
         assert!(to_u64(bytes.len()) == piece.len, "a piece is read whole");
         let seed = self.identity.checksum_seed(piece.segment);
-        let (mut at, mut chain) = (0, piece.chain);
+        let mut at = 0;
+        let mut chain = piece.chain;
         while at < bytes.len() {
             let damage = |slot, problem| LogDamage {
                 segment: piece.segment,

@@ -470,7 +470,8 @@ impl SnapshotReader {
             return Err(SnapshotProblem::Magic);
         }
         head.advance(MAGIC.len());
-        let (version, found) = (head.get_u32_le(), head.get_u32_le());
+        let version = head.get_u32_le();
+        let found = head.get_u32_le();
         let expected = crc32fast::hash(body);
         if found != expected {
             return Err(SnapshotProblem::Crc { expected, found });

@@ -124,7 +124,8 @@ fn parse_text_param(command: u16, rest: &[u8]) -> Result<Option<(Param<'_>, usiz
     let Some((digits, rest)) = rest.split_at_checked(width) else {
         return Ok(None);
     };
-    let (found, max) = (read_uint(digits), opcodes::text_bytes_max(command));
+    let found = read_uint(digits);
+    let max = opcodes::text_bytes_max(command);
     let len = usize::try_from(found).ok().filter(|len| *len <= max);
     let len = len.ok_or(StreamError::TooLong {
         command,

@@ -234,7 +234,8 @@ pub fn peek_frame_len(buffer: &[u8]) -> Result<Option<usize>, FrameError> {
         return Ok(None);
     };
     let found = u32::from_le_bytes(*length);
-    let (min, max) = (HEADER_BYTES - PREFIX_BYTES, FRAME_BYTES_MAX - PREFIX_BYTES);
+    let min = HEADER_BYTES - PREFIX_BYTES;
+    let max = FRAME_BYTES_MAX - PREFIX_BYTES;
     match usize::try_from(found) {
         Ok(length) if (min..=max).contains(&length) => Ok(Some(length + PREFIX_BYTES)),
         _ => Err(FrameError::Length { found, min, max }),
@@ -267,12 +268,15 @@ pub fn parse(frame: &Bytes) -> Result<Frame, FrameError> {
 
 fn parse_header(frame: &[u8]) -> Result<(u8, FrameHeader), FrameError> {
     let mut head = frame;
-    let (_length, found) = (head.get_u32_le(), head.get_u32_le());
+    let _length = head.get_u32_le();
+    let found = head.get_u32_le();
     let expected = crc32fast::hash(head);
     if found != expected {
         return Err(FrameError::Crc { expected, found });
     }
-    let (version, kind, reserved) = (head.get_u8(), head.get_u8(), head.get_u16_le());
+    let version = head.get_u8();
+    let kind = head.get_u8();
+    let reserved = head.get_u16_le();
     if version != VERSION {
         return Err(FrameError::Version { found: version });
     }

@@ -184,7 +184,9 @@ impl Clients {
             Answer::Forced {
                 fence, hard: false, ..
             } => self.changes = Some((request.zone, *fence)),
-            Answer::Configured { mark } => self.configured = self.configured.max(mark.change),
+            Answer::Configured { config_version } => {
+                self.configured = self.configured.max(config_version.change)
+            }
             Answer::SessionOpened { session, .. } => self.on_session_opened(request, *session),
             _ => {}
         }
@@ -290,13 +292,13 @@ impl Clients {
             RequestSpec::Left {
                 ticket,
                 by,
-                last,
+                known_request,
                 returns,
             } => {
                 let (zone, ticket) = self.pick_ticket(*ticket)?;
                 let left = Operation::CallerLeft {
                     ticket,
-                    last: self.last_request(ticket, *by, *last)?,
+                    last: self.last_request(ticket, *by, *known_request)?,
                     returns: *returns,
                 };
                 self.command_from(&Sender::Anonymous, zone, left)

@@ -8,12 +8,16 @@
 
 mod contention;
 mod metadata;
+mod recency;
 mod sharing;
+
+pub(crate) use recency::Recency;
 
 use core::fmt;
 pub(crate) use metadata::{TaintSpec, TaintTarget, WriteSpec};
 use proptest::collection::vec;
 use proptest::prelude::*;
+use recency::{known_lease, known_request};
 pub(crate) use sharing::{
     EditSpec, INVALID_SHARING_KINDS, LARGEST_TAG, LONGEST_LEASE, PoolChange, revoked_booking_steps,
     sharing_steps,
@@ -118,8 +122,7 @@ pub(crate) enum RequestSpec {
         sender: Sender,
         grant: u8,
         ttl: Option<u8>,
-        /// Whether it names the present state of the lease.
-        knows: u8,
+        known_lease: Recency,
     },
     /// Converts some locks of a grant: each key by its index, and a mode as in a claim.
     Convert {
@@ -156,7 +159,7 @@ pub(crate) enum RequestSpec {
     Left {
         ticket: u8,
         by: Server,
-        last: u8,
+        known_request: Recency,
         returns: bool,
     },
     /// A client did not get an answer with a static grant.
@@ -380,8 +383,8 @@ fn acquiring_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
 
 fn sustaining_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
     prop_oneof![
-        4 => (sender(mood), 0u8..8, proptest::option::of(0u8..4), 0u8..8)
-            .prop_map(|(sender, grant, ttl, knows)| RequestSpec::Renew { sender, grant, ttl, knows }),
+        4 => (sender(mood), 0u8..8, proptest::option::of(0u8..4), known_lease())
+            .prop_map(|(sender, grant, ttl, known_lease)| RequestSpec::Renew { sender, grant, ttl, known_lease }),
         3 => open(mood),
         3 => (sender(mood), 0u8..8, 0u8..8).prop_map(|(sender, grant, key)| RequestSpec::Adopt { sender, grant, key }),
         8 => (0u8..8, server()).prop_map(|(session, by)| RequestSpec::KeepAlive { session, by }),
@@ -426,8 +429,8 @@ fn ending_request(mood: Contention) -> impl Strategy<Value = RequestSpec> {
             .prop_map(|(sender, grant, key, after)| RequestSpec::Force { sender, grant, key, after }),
         3 => (sender(mood), 0u8..6).prop_map(|(sender, ticket)| RequestSpec::Cancel { sender, ticket }),
         2 => (0u8..6).prop_map(RequestSpec::Withdraw),
-        8 => (0u8..6, server(), 0u8..8, any::<bool>())
-            .prop_map(|(ticket, by, last, returns)| RequestSpec::Left { ticket, by, last, returns }),
+        8 => (0u8..6, server(), known_request(), any::<bool>())
+            .prop_map(|(ticket, by, known_request, returns)| RequestSpec::Left { ticket, by, known_request, returns }),
         4 => (0u8..4).prop_map(|answer| RequestSpec::Undelivered { answer }),
         1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| RequestSpec::Close { sender, session }),
         1 => (sender(mood), 0u8..8).prop_map(|(sender, session)| RequestSpec::Kill { sender, session }),

@@ -197,13 +197,7 @@ fn items_of(machine: &Machine) -> Vec<ItemView> {
             state: None,
             paging: Paging::default(),
         };
-        query::list_queue_items(
-            machine,
-            (ZONE, &query),
-            &PermittedLocks::ALL,
-            machine.stamp(),
-        )
-        .rows
+        query::list_queue_items(machine, ZONE, &query, &PermittedLocks::ALL, machine.stamp()).rows
     };
     let mut items: Vec<ItemView> = QUEUES.into_iter().flat_map(of_queue).collect();
     items.sort_by_key(|item| item.id);

@@ -67,7 +67,8 @@ pub(super) fn files() -> Arc<MemoryFiles> {
     let files = Arc::new(MemoryFiles::default());
     let mut store = Store::open(files.clone(), CLUSTER).expect("the folder is empty");
     for grant in 0..GRANTS {
-        let (after, through) = (entry(2 * grant), entry(2 * grant + 2));
+        let after = entry(2 * grant);
+        let through = entry(2 * grant + 2);
         store.append(&HistoryBatch {
             span: LogSpan { after, through },
             records: [(ZONE, records(grant))].into(),

@@ -86,7 +86,8 @@ impl ModelLog {
     /// A log with records, groups, trailing seals and restarts.
     pub(super) fn random(choices: &mut Choices<'_>) -> Self {
         let mut log = Self::new();
-        let (mut decided, mut held) = (0, BTreeSet::new());
+        let mut decided = 0;
+        let mut held = BTreeSet::new();
         for _ in 0..choices.below(STEPS_MAX) {
             let slot =
                 decided + 1 + u64::try_from(choices.below(SLOTS_AHEAD)).expect("it is small");

@@ -97,7 +97,8 @@ impl CallHistory {
         client: usize,
         key: &Key,
         called: Nanos,
-        (fence, mode): (Fence, Mode),
+        fence: Fence,
+        mode: Mode,
     ) {
         let call = Call {
             client,

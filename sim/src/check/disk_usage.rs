@@ -36,7 +36,8 @@ impl DiskUsageChecker {
     /// `servers`.
     pub fn on_snapshot_durable(
         &mut self,
-        (server, servers): (usize, usize),
+        server: usize,
+        servers: usize,
         slot: Slot,
         stored: usize,
         errors: &mut Violations,
@@ -57,7 +58,8 @@ impl DiskUsageChecker {
                 self.truncated >= oldest,
                 "what a server keeps on its disk has a bound",
                 || {
-                    let (number, truncated) = (server + 1, self.truncated);
+                    let number = server + 1;
+let truncated = self.truncated;
                     format!(
                         "server {number} keeps the log from {truncated} on, and has {most} snapshots above {oldest}"
                     )
@@ -75,7 +77,7 @@ mod tests {
     fn a_log_that_is_never_let_go_is_found() {
         let (mut usage, mut errors) = (DiskUsageChecker::default(), Violations::default());
         for slot in 1..=20 {
-            usage.on_snapshot_durable((0, 3), Slot::new(slot), NEWEST, &mut errors);
+            usage.on_snapshot_durable(0, 3, Slot::new(slot), NEWEST, &mut errors);
         }
         assert!(errors.first().is_some());
     }
@@ -85,10 +87,10 @@ mod tests {
         let (mut usage, mut errors) = (DiskUsageChecker::default(), Violations::default());
         for slot in 1..=60_u64 {
             usage.on_truncate(Slot::new(slot.saturating_sub(9)));
-            usage.on_snapshot_durable((0, 3), Slot::new(slot), NEWEST + 1, &mut errors);
+            usage.on_snapshot_durable(0, 3, Slot::new(slot), NEWEST + 1, &mut errors);
         }
         assert_eq!(errors.first(), None);
-        usage.on_snapshot_durable((0, 3), Slot::new(61), NEWEST + 3, &mut errors);
+        usage.on_snapshot_durable(0, 3, Slot::new(61), NEWEST + 3, &mut errors);
         assert!(errors.first().is_some());
     }
 }

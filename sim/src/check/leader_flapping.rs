@@ -32,7 +32,8 @@ impl PlacementChecker {
         if let Some(before) = self.attempts.insert((giver, to), now) {
             let apart = now - before;
             errors.check(apart >= APART, "a place that failed is left alone", || {
-                let (server, ms) = (giver.0 + 1, apart / 1_000_000);
+                let server = giver.0 + 1;
+                let ms = apart / 1_000_000;
                 format!("server {server} hands over to {to} again after {ms} ms")
             });
         }

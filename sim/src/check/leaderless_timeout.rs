@@ -72,7 +72,8 @@ impl OpenRequests {
     /// A server has run a round at `local`.
     pub fn on_round(
         &mut self,
-        (process, local): (&Process, HostTime),
+        process: &Process,
+        local: HostTime,
         outputs: &[Output],
         errors: &mut Violations,
     ) {

@@ -35,18 +35,18 @@ impl LeaseEndChecker {
     }
 
     /// A lease was granted or renewed, for `ttl_ms` from now on.
-    pub fn on_lease_set(&mut self, grant_id: (ZoneId, Fence), ttl_ms: u64, errors: &Violations) {
+    pub fn on_lease_set(&mut self, zone: ZoneId, fence: Fence, ttl_ms: u64, errors: &Violations) {
         let promised = PromisedLease {
             at: errors.now,
             ttl_ms,
             leaders: self.leaders,
         };
-        self.leases.insert(grant_id, promised);
+        self.leases.insert((zone, fence), promised);
     }
 
     /// A lease ended.
-    pub fn on_ended(&mut self, grant_id: (ZoneId, Fence)) {
-        self.leases.remove(&grant_id);
+    pub fn on_ended(&mut self, zone: ZoneId, fence: Fence) {
+        self.leases.remove(&(zone, fence));
     }
 
     /// An entry was applied. Checks that no lease is overdue by more than the changes of leader can

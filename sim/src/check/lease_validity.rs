@@ -43,7 +43,8 @@ impl LeaseValidityChecker {
         &mut self,
         now: Nanos,
         client: usize,
-        (grant_id, parts): ((ZoneId, Fence), &LockSet),
+        grant_id: (ZoneId, Fence),
+        parts: &LockSet,
         until: Nanos,
         errors: &mut Violations,
     ) {
@@ -73,15 +74,15 @@ impl LeaseValidityChecker {
     }
 
     /// The holder asked for a weaker mode, and relies on no more from then on.
-    pub fn on_downgraded(&mut self, grant_id: (ZoneId, Fence), part: &Part) {
-        if let Some(window) = self.held.get_mut(&grant_id) {
+    pub fn on_downgraded(&mut self, zone: ZoneId, fence: Fence, part: &Part) {
+        if let Some(window) = self.held.get_mut(&(zone, fence)) {
             window.parts = with_converted_part(&window.parts, part);
         }
     }
 
     /// The holder has a stronger mode under a new fence. It relies on what it had before without a
     /// break.
-    pub fn on_upgraded(&mut self, (zone, old): (ZoneId, Fence), new: Fence) {
+    pub fn on_upgraded(&mut self, zone: ZoneId, old: Fence, new: Fence) {
         self.replaced.insert((zone, old), new);
         if let Some(window) = self.held.remove(&(zone, old)) {
             self.held.insert((zone, new), window);
@@ -111,28 +112,29 @@ impl LeaseValidityChecker {
     /// The client believes in its grant until `until`, because of an answer decided at `slot`.
     pub fn on_extended(
         &mut self,
-        grant_id: (ZoneId, Fence),
+        zone: ZoneId,
+        fence: Fence,
         until: Nanos,
         slot: Slot,
         errors: &mut Violations,
     ) {
         let is_late = self
             .forced
-            .get(&grant_id)
+            .get(&(zone, fence))
             .is_some_and(|taken| *taken < slot);
         errors.check(
             !is_late,
             "no client relies longer on a lock that was taken",
-            || format!("{grant_id:?} was taken before {slot}, which lets it be believed in"),
+            || format!("{zone:?} {fence:?} was taken before {slot}, which lets it be believed in"),
         );
-        if let Some(window) = self.held.get_mut(&grant_id) {
+        if let Some(window) = self.held.get_mut(&(zone, fence)) {
             window.until = window.until.max(until);
         }
     }
 
     /// The client asked for a shorter time to live, which may count at once.
-    pub fn on_shortened(&mut self, grant_id: (ZoneId, Fence), until: Nanos) {
-        if let Some(window) = self.held.get_mut(&grant_id) {
+    pub fn on_shortened(&mut self, zone: ZoneId, fence: Fence, until: Nanos) {
+        if let Some(window) = self.held.get_mut(&(zone, fence)) {
             window.until = window.until.min(until);
         }
     }

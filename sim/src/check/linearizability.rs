@@ -63,7 +63,8 @@ impl SequentialLock {
                     return None;
                 }
                 next.holders.retain(|_, holder| !meets(holder));
-                let (mode, endless) = (*mode, *endless);
+                let mode = *mode;
+                let endless = *endless;
                 next.holders.insert(*fence, Holder { mode, endless });
                 next.last = *fence;
             }

@@ -424,7 +424,7 @@ impl LockChecker {
     ) {
         match answer {
             Answer::Renewed { fence, ttl_ms, .. } => {
-                self.on_renewed(command, (*fence, *ttl_ms), stamp, errors);
+                self.on_renewed(command, *fence, *ttl_ms, stamp, errors);
             }
             Answer::SessionOpened { session, ttl_ms } => {
                 // A repeated answer prolongs nothing.
@@ -437,7 +437,8 @@ impl LockChecker {
                 session, ttl_ms, ..
             } => {
                 let deadline = after_ms(stamp, *ttl_ms);
-                let (grace, before) = (self.grace, self.last_stamp);
+                let grace = self.grace;
+                let before = self.last_stamp;
                 let known = self.sessions.get(session);
                 let is_alive =
                     known.is_none_or(|known| grace.extend_deadline(known.latest_end()) > before);
@@ -462,8 +463,10 @@ impl LockChecker {
     /// A grant was released, or left once. `all` if the client released all entries.
     pub fn on_released(
         &mut self,
-        (zone, fence): (ZoneId, Fence),
-        (already, entered): (bool, u32),
+        zone: ZoneId,
+        fence: Fence,
+        already: bool,
+        entered: u32,
         all: bool,
         errors: &mut Violations,
     ) {
@@ -496,7 +499,8 @@ impl LockChecker {
     /// An operator revoked a grant: it ends at `last` at the latest.
     pub fn on_revoked(
         &mut self,
-        (zone, fence): (ZoneId, Fence),
+        zone: ZoneId,
+        fence: Fence,
         last: ClusterTime,
         errors: &mut Violations,
     ) {
@@ -521,8 +525,8 @@ impl LockChecker {
     }
 
     /// Whether an operator revoked an active grant.
-    pub fn is_revoked(&self, grant_id: (ZoneId, Fence)) -> bool {
-        let live = self.live.get(&grant_id);
+    pub fn is_revoked(&self, zone: ZoneId, fence: Fence) -> bool {
+        let live = self.live.get(&(zone, fence));
         live.is_some_and(|live| live.revoked_end.is_some())
     }
 
@@ -539,7 +543,7 @@ impl LockChecker {
             return;
         };
         self.record_changed_locks(zone, &live.parts);
-        self.begin_lock_delay((zone, fence), &live, stamp);
+        self.begin_lock_delay(zone, fence, &live, stamp);
         // An expired grant holds nothing, though its end may be reported later.
         let session = live.session.and_then(|id| self.sessions.get(&id));
         let is_session_over =
@@ -562,7 +566,8 @@ impl LockChecker {
     /// Keeps other clients out of a lost grant for as long as its lock delay.
     fn begin_lock_delay(
         &mut self,
-        grant_id: (ZoneId, Fence),
+        zone: ZoneId,
+        fence: Fence,
         live: &LiveGrant,
         stamp: ClusterTime,
     ) {
@@ -572,7 +577,7 @@ impl LockChecker {
                 until: after_ms(stamp, live.delay_ms),
                 min_hold_end: None,
             };
-            self.lost.insert(grant_id, lost);
+            self.lost.insert((zone, fence), lost);
         }
     }
 
@@ -590,7 +595,7 @@ impl LockChecker {
         });
         if let Some(live) = live {
             self.record_changed_locks(zone, &live.parts);
-            self.begin_lock_delay((zone, fence), &live, stamp);
+            self.begin_lock_delay(zone, fence, &live, stamp);
             if let Some(session) = live.session {
                 self.forced.entry(session).or_default().insert(fence);
             }

@@ -465,10 +465,9 @@ impl LogReplay {
                 self.on_forced_end(*zone, keys, *fence, errors);
             }
             Event::Lost { zone, fence, .. } => {
-                let grant_id = (*zone, *fence);
-                marks.hit_if(self.locks.is_revoked(grant_id), Mark::LostAfterAll);
+                marks.hit_if(self.locks.is_revoked(*zone, *fence), Mark::LostAfterAll);
                 self.locks.on_grant_lost(*zone, *fence, stamp, errors);
-                self.lease_ends.on_ended(grant_id);
+                self.lease_ends.on_ended(*zone, *fence);
                 marks.hit(Mark::LeaseExpired);
                 errors.check(
                     !beliefs.is_relied_on(errors.now, *zone, *fence),
@@ -480,7 +479,7 @@ impl LogReplay {
                 zone, fence, until, ..
             } => {
                 marks.hit(Mark::WantedBack);
-                self.on_revoked((*zone, *fence), *until, errors);
+                self.on_revoked(*zone, *fence, *until, errors);
             }
             Event::SessionExpired { session } => {
                 self.locks.on_session_expired(*session, stamp, errors);
@@ -498,7 +497,9 @@ impl LogReplay {
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
-        let (command, answer, stamp) = (case.command, case.answer, case.stamp);
+        let command = case.command;
+        let answer = case.answer;
+        let stamp = case.stamp;
         self.check_effect_allowed(case, errors);
         self.record_past_refusal(command, answer, marks);
         self.check_key_reuse(command, answer, errors, marks);
@@ -511,19 +512,20 @@ impl LogReplay {
         } = *answer
         {
             let all = !matches!(command.operation, Operation::Release { all: false, .. });
-            let grant_id = (command.zone, fence);
             if let Operation::ReleaseAtLeast { at_least_ms, .. } = command.operation {
-                let is_closed = self.locks.begin_min_hold_time(grant_id, at_least_ms, stamp);
+                let is_closed =
+                    self.locks
+                        .begin_min_hold_time(command.zone, fence, at_least_ms, stamp);
                 marks.hit_if(is_closed, Mark::MinHoldTime);
                 self.past.minimum_times.extend(is_closed.then_some(fence));
             }
             self.locks
-                .on_released(grant_id, (already, entered), all, errors);
-            self.lease_ends.on_ended(grant_id);
+                .on_released(command.zone, fence, already, entered, all, errors);
+            self.lease_ends.on_ended(command.zone, fence);
         } else if let Answer::Transferred { fence, .. } = *answer {
-            let grant_id = (command.zone, fence);
-            self.locks.on_released(grant_id, (false, 0), true, errors);
-            self.lease_ends.on_ended(grant_id);
+            self.locks
+                .on_released(command.zone, fence, false, 0, true, errors);
+            self.lease_ends.on_ended(command.zone, fence);
         } else if let Answer::Renewed {
             fence,
             ttl_ms,
@@ -531,8 +533,9 @@ impl LogReplay {
             ..
         } = *answer
         {
-            let (grant_id, left_ms) = ((command.zone, fence), remaining_ms.unwrap_or(ttl_ms));
-            self.lease_ends.on_lease_set(grant_id, left_ms, errors);
+            let left_ms = remaining_ms.unwrap_or(ttl_ms);
+            self.lease_ends
+                .on_lease_set(command.zone, fence, left_ms, errors);
             if matches!(command.operation, Operation::Unheard(_)) {
                 self.check_undone_grant_has_no_owner(command.zone, fence, errors);
             }
@@ -568,7 +571,7 @@ impl LogReplay {
                 });
                 let got = narrow_to_grant(acquire, grant);
                 self.queue_order
-                    .on_granted_at_once(command.zone, (&got, case.stamp), errors);
+                    .on_granted_at_once(command.zone, &got, case.stamp, errors);
                 marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfMany);
                 self.on_request_granted(command, grant, errors, marks);
                 self.on_granted(grant, true, beliefs, errors);
@@ -700,8 +703,8 @@ impl LogReplay {
     ) {
         self.locks.on_grant(grant, self.stamp, at_once, errors);
         if let Some(ms) = replies::grants_match_claims::grant_ttl_ms(grant) {
-            let grant_id = (grant.zone, grant.fence);
-            self.lease_ends.on_lease_set(grant_id, ms, errors);
+            self.lease_ends
+                .on_lease_set(grant.zone, grant.fence, ms, errors);
         }
         beliefs.on_granted(errors.now, grant, errors);
     }

@@ -21,7 +21,7 @@ pub(super) enum RequestIdentity {
 
 impl RequestIdentity {
     pub(super) fn of_request(request: &Request) -> Option<Self> {
-        let holder = match &request.ask {
+        let holder = match &request.body {
             ClientRequest::Acquire(acquire) => Some(&acquire.holder),
             _ => None,
         };
@@ -71,7 +71,7 @@ struct Disconnection {
 
 impl NotAppliedChecker {
     /// A server received a request.
-    pub fn on_request(&mut self, (node, boot): (NodeId, Boot), tag: Tag, request: &Request) {
+    pub fn on_request(&mut self, node: NodeId, boot: Boot, tag: Tag, request: &Request) {
         if let Some(name) = RequestIdentity::of_request(request) {
             let received = (node, boot, name);
             *self.copies.entry(received.clone()).or_default() += 1;

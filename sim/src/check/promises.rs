@@ -96,7 +96,9 @@ impl PromiseChecker {
         let number = server + 1;
         for report in part.reports {
             // Entries that are known to be decided are reported under the promised ballot.
-            let (slot, ballot, hash) = (report.slot, report.ballot, report.entry.hash());
+            let slot = report.slot;
+            let ballot = report.ballot;
+            let hash = report.entry.hash();
             let is_true = votes.is_proposed(slot, ballot, hash)
                 || (ballot == part.ballot && votes.is_chosen(slot, hash));
             errors.check(is_true, "a promise tells what was proposed", || {
@@ -136,7 +138,8 @@ impl PromiseChecker {
         &mut self,
         server: usize,
         ballot: Ballot,
-        (base, upto): (Slot, Slot),
+        base: Slot,
+        upto: Slot,
         votes: &VoteChecker,
         errors: &mut Violations,
     ) {

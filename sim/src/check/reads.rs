@@ -56,7 +56,8 @@ impl ReadChecker {
     /// describes `slot`.
     pub fn on_read(
         &self,
-        (began, slot): (Slot, Slot),
+        began: Slot,
+        slot: Slot,
         zone: ZoneId,
         view: &LockView,
         errors: &mut Violations,
@@ -87,7 +88,8 @@ impl ReadChecker {
     /// A client was told whether a grant holds a lock.
     pub fn on_verify_answered(
         &self,
-        (began, slot): (Slot, Slot),
+        began: Slot,
+        slot: Slot,
         zone: ZoneId,
         verdict: &Verdict,
         errors: &mut Violations,

@@ -18,7 +18,7 @@ const SLACK: Duration = Duration::from_secs(1);
 /// Whether the time of a request counts from its sending.
 pub fn is_timed_from_sending(request: &Request) -> bool {
     let is_harmless = matches!(
-        request.ask,
+        request.body,
         ClientRequest::Renew { .. }
             | ClientRequest::KeepAlive { .. }
             | ClientRequest::CloseSession { .. }
@@ -42,9 +42,11 @@ impl DeadlineChecker {
     /// A server received a request.
     pub fn on_request(
         &mut self,
-        (node, boot): (NodeId, Boot),
+        node: NodeId,
+        boot: Boot,
         request: &Request,
-        (sent, arrived): (Nanos, Nanos),
+        sent: Nanos,
+        arrived: Nanos,
     ) {
         let is_dated = is_timed_from_sending(request);
         let begin = if is_dated { sent } else { arrived };

@@ -65,7 +65,8 @@ impl QueueOrderChecker {
         &mut self,
         zone: ZoneId,
         ticket: TicketId,
-        (acquire, arrived): (&Acquire, ClusterTime),
+        acquire: &Acquire,
+        arrived: ClusterTime,
         errors: &mut Violations,
     ) -> bool {
         let turn = QueuePosition::of_claim(acquire, arrived, ticket);
@@ -154,7 +155,7 @@ impl QueueOrderChecker {
         if !self.served.insert(ticket) || self.disconnected.contains(&ticket) {
             return;
         }
-        let passed = |part: &Part| self.first_overtaken(*zone, &part.key, (*turn, part.mode));
+        let passed = |part: &Part| self.first_overtaken(*zone, &part.key, *turn, part.mode);
         if let Some(wanted) = self.any_of.get(&ticket) {
             let first = parts.iter().filter(|part| passed(part).is_none());
             errors.check(first.count() >= *wanted, "first come, first served", || {
@@ -176,7 +177,8 @@ impl QueueOrderChecker {
         &self,
         zone: ZoneId,
         key: &Key,
-        (turn, mode): (QueuePosition, Mode),
+        turn: QueuePosition,
+        mode: Mode,
     ) -> Option<QueuePosition> {
         let line = self.queues.get(&(zone, key.clone()))?;
         let mut before = line.range(..turn);
@@ -189,12 +191,13 @@ impl QueueOrderChecker {
     pub fn on_granted_at_once(
         &self,
         zone: ZoneId,
-        (acquire, arrived): (&Acquire, ClusterTime),
+        acquire: &Acquire,
+        arrived: ClusterTime,
         errors: &mut Violations,
     ) {
         let newest = TicketId::new(u64::MAX);
         let turn = QueuePosition::of_claim(acquire, arrived, newest);
-        self.check_no_overtaking((zone, &acquire.parts), turn, errors);
+        self.check_no_overtaking(zone, &acquire.parts, turn, errors);
     }
 
     /// A holder got a stronger mode at once. Checks that it delays no earlier conversion.
@@ -206,17 +209,18 @@ impl QueueOrderChecker {
         errors: &mut Violations,
     ) {
         let turn = QueuePosition::of_conversion(arrived, TicketId::new(u64::MAX));
-        self.check_no_overtaking((zone, parts), turn, errors);
+        self.check_no_overtaking(zone, parts, turn, errors);
     }
 
     fn check_no_overtaking(
         &self,
-        (zone, parts): (ZoneId, &LockSet),
+        zone: ZoneId,
+        parts: &LockSet,
         turn: QueuePosition,
         errors: &mut Violations,
     ) {
         for part in parts.iter() {
-            let passed = self.first_overtaken(zone, &part.key, (turn, part.mode));
+            let passed = self.first_overtaken(zone, &part.key, turn, part.mode);
             errors.check(passed.is_none(), "first come, first served", || {
                 format!("{:?} was granted at once past {passed:?}", part.key)
             });

@@ -73,7 +73,8 @@ impl ItemChecker {
     /// with a worker.
     pub fn on_pushed(
         &mut self,
-        (slot, id): (Slot, ItemId),
+        slot: Slot,
+        id: ItemId,
         channel: &Key,
         data: &Bytes,
         replace: bool,
@@ -98,7 +99,8 @@ impl ItemChecker {
     /// A push gave its data to an item that was there.
     pub fn on_data_replaced(
         &mut self,
-        (slot, id): (Slot, ItemId),
+        slot: Slot,
+        id: ItemId,
         channel: &Key,
         data: &Bytes,
         replace: bool,
@@ -114,7 +116,8 @@ impl ItemChecker {
     /// A server answered a client with a grant, decided at `slot`, and perhaps with an item.
     pub fn on_reply(
         &mut self,
-        (slot, grant): (Slot, &Grant),
+        slot: Slot,
+        grant: &Grant,
         view: Option<&ItemView>,
         errors: &mut Violations,
     ) {
@@ -146,7 +149,7 @@ impl ItemChecker {
     }
 
     /// An item was reported as done, or dropped.
-    pub fn on_ended(&mut self, (slot, id): (Slot, ItemId), errors: &mut Violations) {
+    pub fn on_ended(&mut self, slot: Slot, id: ItemId, errors: &mut Violations) {
         let before = self.all.get_mut(&id).map(|it| it.ended.replace(slot));
         errors.check(before == Some(None), "an item is done once", || {
             format!("item {id} at {slot}, and before at {before:?}")

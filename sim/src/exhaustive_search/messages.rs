@@ -60,7 +60,8 @@ impl World {
         word: &SentMessage,
     ) -> Result<(Server, Vec<(NodeId, Message)>), String> {
         let mut server = Server::clone(&self.servers[word.to]);
-        let (mut effects, mut sent) = (Vec::new(), Vec::new());
+        let mut effects = Vec::new();
+        let mut sent = Vec::new();
         server.receive(word, &mut effects);
         server.perform_and_store(effects, None, &mut sent)?;
         server.update_fingerprint();
@@ -68,9 +69,9 @@ impl World {
     }
 
     /// Adds sent messages to the state, without those that have no effect.
-    pub(super) fn add_messages(&mut self, from: (usize, u64), sent: Vec<(NodeId, Message)>) {
+    pub(super) fn add_messages(&mut self, from: usize, boot: u64, sent: Vec<(NodeId, Message)>) {
         for (to, message) in sent {
-            if let Some(word) = self.to_sent_message(from, to, message)
+            if let Some(word) = self.to_sent_message(from, boot, to, message)
                 && (self.keeps_obsolete || !self.is_message_obsolete(&word))
                 && let Err(position) = self.message_position(&word)
             {
@@ -78,14 +79,15 @@ impl World {
             }
         }
         if !self.keeps_obsolete {
-            self.prune_messages(from.0);
+            self.prune_messages(from);
         }
     }
 
     /// The message as the search stores it; none if it does not matter for agreement.
     pub(super) fn to_sent_message(
         &self,
-        (from, boot): (usize, u64),
+        from: usize,
+        boot: u64,
         to: NodeId,
         mut message: Message,
     ) -> Option<SentMessage> {
@@ -149,7 +151,7 @@ impl World {
         let before = &self.servers[word.to];
         server.fingerprint == before.fingerprint
             && sent.into_iter().all(|(to, message)| {
-                let word = self.to_sent_message((word.to, before.boot), to, message);
+                let word = self.to_sent_message(word.to, before.boot, to, message);
                 word.is_none_or(|word| {
                     self.message_position(&word).is_ok() || self.is_message_obsolete(&word)
                 })

@@ -114,7 +114,8 @@ fn server_config(index: usize, servers: usize) -> Config {
 fn config_removing_last(servers: usize) -> SharedConfig {
     let shared = server_config(0, servers).shared().clone();
     let node = NodeId::new(servers as u64);
-    let (at, change) = (Slot::new(1), Change::Remove { node });
+    let at = Slot::new(1);
+    let change = Change::Remove { node };
     let changed = shared.apply(at, ClusterTime::ZERO, "", shared.version().change, &change);
     changed.unwrap_or_else(|refused| panic!("all but one are a cluster: {refused}"))
 }
@@ -129,7 +130,8 @@ fn start_replica(index: usize, servers: usize, recovered: RecoveredState) -> Rep
     let mut replica = Replica::boot(server_config(index, servers), recovered, seed, note, NOW);
     for peer in (0..servers).filter(|peer| *peer != index) {
         let ping = Message::CatchUp { from: Slot::new(0) };
-        let (from, boot) = (NodeId::new(peer as u64 + 1), Boot::new(1));
+        let from = NodeId::new(peer as u64 + 1);
+        let boot = Boot::new(1);
         replica.on_message(NOW, from, boot, ping, &mut Vec::new());
     }
     replica
@@ -170,7 +172,8 @@ impl Server {
 
     /// Delivers a message to the replica.
     pub(super) fn receive(&mut self, word: &SentMessage, effects: &mut Vec<Effect>) {
-        let (from, boot) = (NodeId::new(word.from as u64 + 1), Boot::new(word.boots.0));
+        let from = NodeId::new(word.from as u64 + 1);
+        let boot = Boot::new(word.boots.0);
         let message = word.message.clone();
         self.replica.on_message(NOW, from, boot, message, effects);
     }
@@ -441,10 +444,8 @@ impl World {
         }
         if let StepEvent::StopSign(_) = step.event {
             next.stop_signs += 1;
-            let (shared, applied) = (
-                config_removing_last(self.servers.len()),
-                server.replica.decided(),
-            );
+            let shared = config_removing_last(self.servers.len());
+            let applied = server.replica.decided();
             server
                 .replica
                 .end_epoch_if_voters_change(&shared, applied, &mut effects);
@@ -459,7 +460,7 @@ impl World {
         }
         server.update_fingerprint();
         next.servers[index] = Rc::new(server);
-        next.add_messages((index, boot), sent);
+        next.add_messages(index, boot, sent);
         next.update_fingerprint();
         Ok(next)
     }

@@ -156,7 +156,8 @@ impl GroupWorld {
         if known.is_some_and(|it| it.version().change >= shared.version().change) {
             return;
         }
-        let (shared, had_ended) = (shared.clone(), known.and_then(ended_move));
+        let shared = shared.clone();
+        let had_ended = known.and_then(ended_move);
         if let Some(change) = shared.history().next_back().map(|it| &it.change) {
             self.record(server, || format!("{change:?}"));
             let is_step = matches!(
@@ -320,7 +321,8 @@ impl GroupWorld {
             return Some(format!("{running:?}"));
         }
         for zone in ZONES {
-            let (owner, serving) = (home.owner_of(zone), self.checks.groups_serving(zone));
+            let owner = home.owner_of(zone);
+            let serving = self.checks.groups_serving(zone);
             let is_forgotten = home.stage_of(owner) == GroupStage::Forgotten;
             if serving != Vec::from_iter((!is_forgotten).then_some(owner)) {
                 return Some(format!(

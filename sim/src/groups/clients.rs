@@ -150,12 +150,12 @@ impl Client {
         &self,
         connection: Connection,
         client: RetryIdentity,
-        ask: ClientRequest,
+        body: ClientRequest,
     ) -> Option<Replied> {
         let sent = self.sim.now();
         let reply = self
             .sim
-            .call(connection, request(self.zone, client, ask), TIMEOUT)
+            .call(connection, request(self.zone, client, body), TIMEOUT)
             .await;
         let reply = reply.filter(|it| !matches!(it, Reply::Failed(_)))?;
         self.sim.world().checks.answered += 1;
@@ -163,10 +163,10 @@ impl Client {
     }
 
     /// Repeats a request until it has an answer. After the loss of a group there may never be one.
-    async fn send(&mut self, client: RetryIdentity, ask: ClientRequest) -> Option<Replied> {
+    async fn send(&mut self, client: RetryIdentity, body: ClientRequest) -> Option<Replied> {
         while self.sim.now() < LOAD_END || !self.sim.world().checks.has_losses() {
             let connection = self.connect();
-            let replied = self.attempt(connection, client, ask.clone()).await;
+            let replied = self.attempt(connection, client, body.clone()).await;
             self.sim.close(connection);
             if replied.is_some() {
                 return replied;
@@ -204,15 +204,14 @@ impl Client {
     }
 
     async fn hold_lease(&mut self) -> Option<()> {
-        let (lock, ttl_ms) = (self.any_lock(), self.sim.draw(500, 4_000));
+        let lock = self.any_lock();
+        let ttl_ms = self.sim.draw(500, 4_000);
         let replied = self
             .acquire(lock, self.new_key(), Lifetime::Lease { ttl_ms })
             .await?;
         let (grant, proof) = replied.grant()?;
-        let (fence, mut until) = (
-            grant.fence,
-            replied.sent + lease_validity_ns(grant.remaining_ms?),
-        );
+        let fence = grant.fence;
+        let mut until = replied.sent + lease_validity_ns(grant.remaining_ms?);
         loop {
             self.sim
                 .world()
@@ -221,7 +220,8 @@ impl Client {
             if self.sim.chance(300_000) {
                 break;
             }
-            let (proof, ttl_ms) = (proof.clone(), None);
+            let proof = proof.clone();
+            let ttl_ms = None;
             let replied = self
                 .send(RetryIdentity::None, ClientRequest::Renew { proof, ttl_ms })
                 .await?;
@@ -246,11 +246,13 @@ impl Client {
     /// Extends a lease at a server that has not learned of the pause. If that succeeds, no other claim may
     /// get the lock.
     async fn renew_in_pause(&mut self) -> Option<()> {
-        let (sim, zone) = (self.sim.clone(), self.zone);
+        let sim = self.sim.clone();
+        let zone = self.zone;
         let is_ahead =
             |it: &MoveProgress| it.phase < MovePhase::Paused && it.plan.zones.contains(&zone);
         let planned = sim.wait_for_move(is_ahead).await?;
-        let (lock, life) = ((zone, RENEWED_LOCK), Lifetime::Lease { ttl_ms: 1_500 });
+        let lock = (zone, RENEWED_LOCK);
+        let life = Lifetime::Lease { ttl_ms: 1_500 };
         let granted = self.acquire(lock, self.new_key(), life).await?;
         let (_, proof) = granted.grant()?;
         let paused = (planned.id, MovePhase::Paused);
@@ -261,7 +263,8 @@ impl Client {
         let connection = sim.connect(sim.choose(&servers)?);
         let is_paused = sim.world().last_move.as_ref()?.position() == paused;
         sim.world().marks.hit_if(is_paused, Mark::RenewalInPause);
-        let (fence, ttl_ms) = (proof.fence, Some(5_000));
+        let fence = proof.fence;
+        let ttl_ms = Some(5_000);
         let renew = ClientRequest::Renew { proof, ttl_ms };
         let replied = self.attempt(connection, RetryIdentity::None, renew).await;
         sim.close(connection);
@@ -315,8 +318,10 @@ impl Client {
         let Answer::SessionOpened { session: id, .. } = *opened.answer()? else {
             return None;
         };
-        let ((connection, until), lock) = (self.keep_alive(id).await?, self.any_lock());
-        let (seq, done_through) = (RequestSeq::new(1), RequestSeq::default());
+        let (connection, until) = self.keep_alive(id).await?;
+        let lock = self.any_lock();
+        let seq = RequestSeq::new(1);
+        let done_through = RequestSeq::default();
         let client = RetryIdentity::Session {
             id,
             seq,
@@ -400,7 +405,7 @@ impl Client {
     /// Makes the other kinds of records, which a move must copy and remove.
     async fn make_other_records(&mut self) -> Option<()> {
         let number = self.sim.draw(1, 20);
-        let ask = match self.sim.draw(1, 4) {
+        let body = match self.sim.draw(1, 4) {
             1 => ClientRequest::SetLimit {
                 name: "per-queue".into(),
                 group: Group::from_text("_queue").expect("this is a group"),
@@ -415,6 +420,6 @@ impl Client {
                 Lifetime::Static,
             )),
         };
-        self.send(self.new_key(), ask).await.map(drop)
+        self.send(self.new_key(), body).await.map(drop)
     }
 }

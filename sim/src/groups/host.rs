@@ -238,8 +238,8 @@ impl OwnNode for Host {
         self.sim.world().chunk_bytes_per_answer
     }
 
-    async fn ask(&self, ask: ClientRequest) -> Reply {
-        let request = request(ZoneId::default(), RetryIdentity::None, ask);
+    async fn ask(&self, body: ClientRequest) -> Reply {
+        let request = request(ZoneId::default(), RetryIdentity::None, body);
         let connection = self.sim.connect(self.process.0);
         let reply = self.sim.call(connection, request, NODE_TIMEOUT).await;
         reply.unwrap_or(Reply::Failed(Failure::NoQuorum))

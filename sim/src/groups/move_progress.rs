@@ -80,7 +80,8 @@ impl Simulation {
         &self,
         condition: impl Fn(&MoveProgress) -> bool,
     ) -> Option<MoveProgress> {
-        let (task, timeout) = (self.running_task(), FAULTS_END.checked_sub(self.now())?);
+        let task = self.running_task();
+        let timeout = FAULTS_END.checked_sub(self.now())?;
         let fulfilled = |world: &mut GroupWorld| {
             world.move_watchers.insert(task);
             world.last_move.clone().filter(&condition)

@@ -7,7 +7,8 @@ use crate::run::coverage::Mark;
 use crate::scenario::{MS, SECOND};
 
 pub(super) async fn inject_faults(sim: Simulation) {
-    let (random_ppm, aimed_ppm) = (sim.draw(300, 6_000), sim.draw(20_000, 400_000));
+    let random_ppm = sim.draw(300, 6_000);
+    let aimed_ppm = sim.draw(20_000, 400_000);
     let mut steps = 0;
     while sim.world().has_faults() {
         sim.sleep(2 * MS).await;
@@ -27,7 +28,8 @@ fn inject_fault(sim: &Simulation) {
     let (Some(server), length) = (sim.choose(&servers), sim.draw(10 * MS, 4 * SECOND)) else {
         return;
     };
-    let (until, whole_group) = (FAULTS_END.min(sim.now() + length), sim.chance(150_000));
+    let until = FAULTS_END.min(sim.now() + length);
+    let whole_group = sim.chance(150_000);
     let mut world = sim.world();
     if world.rand.chance(30_000) {
         world.date_offset += world.rand.log_uniform(SECOND, 1_000_000 * SECOND);

@@ -22,8 +22,8 @@ const TIMEOUT: Nanos = 500 * MS;
 
 impl Simulation {
     /// A request that concerns no zone.
-    pub(super) async fn ask_server(&self, server: usize, ask: ClientRequest) -> Option<Reply> {
-        let request = request(ZoneId::default(), RetryIdentity::None, ask);
+    pub(super) async fn ask_server(&self, server: usize, body: ClientRequest) -> Option<Reply> {
+        let request = request(ZoneId::default(), RetryIdentity::None, body);
         self.call(self.connect(server), request, TIMEOUT).await
     }
 
@@ -60,7 +60,8 @@ impl Simulation {
         shared: &SharedConfig,
         change: Change,
     ) -> bool {
-        let (expect, by) = (shared.version().change, String::new());
+        let expect = shared.version().change;
+        let by = String::new();
         let configure = Admin::Configure(Configure { expect, by, change });
         let reply = self
             .ask_server(server, ClientRequest::Admin(configure))
@@ -120,7 +121,8 @@ fn config_in(reply: Reply) -> Option<ConfigAt> {
 
 pub(super) async fn create_zones(sim: &Simulation) {
     let next_zone = |shared: &SharedConfig| {
-        let (name, quota) = (format!("zone-{}", shared.zones().len()), Quota::default());
+        let name = format!("zone-{}", shared.zones().len());
+        let quota = Quota::default();
         (shared.zones().len() < ZONES.len()).then_some(Change::Zone { name, quota })
     };
     sim.change_home(next_zone).await;

@@ -39,7 +39,8 @@ async fn replace_server(sim: &Simulation, cluster: ClusterId) -> Option<()> {
     let members = Vec::from_iter(first.members().iter().map(|it| (it.node, address_of(it))));
     let (old, old_server) = sim.choose(&members).filter(|_| members.len() >= 3)?;
     let new = sim.world().add_server(first.highest_node_id().get() + 1);
-    let (node, new_server) = (new.node, address_of(&new));
+    let node = new.node;
+    let new_server = address_of(&new);
     sim.world().members.insert((cluster, node), new_server);
     sim.world().servers[old_server].is_being_replaced = true;
     let joined = plan_replacement(sim, cluster, old, new).await?;

@@ -191,7 +191,8 @@ async fn back_up_source_before(
 ) -> Option<(Backup, ClusterId)> {
     // The first move has no third group, which could know less than its two sides.
     let first_target = ServerGroupId::new(if sim.chance(150_000) { 1 } else { 2 });
-    let (backup_phase, mut aborted) = (sim.choose(&BACKUP_PHASES)?.min(loss_phase), None);
+    let backup_phase = sim.choose(&BACKUP_PHASES)?.min(loss_phase);
+    let mut aborted = None;
     loop {
         let is_due = |it: &MoveProgress| {
             Some(it.id) > aborted && it.plan.target >= first_target && it.phase >= backup_phase
@@ -263,7 +264,8 @@ async fn lose_and_restore(sim: Simulation, backup: Backup) {
 }
 
 async fn take_backup(sim: &Simulation, servers: &[usize]) -> Option<Backup> {
-    let (server, taken) = (sim.choose(servers)?, sim.world().date());
+    let server = sim.choose(servers)?;
+    let taken = sim.world().date();
     let requested_at = sim.now();
     let id = sim.make_snapshot(server).await?;
     let world = sim.world();
@@ -358,7 +360,8 @@ impl RestoreFlags {
 
     /// Adds the groups that run again, and that `restored` has as forgotten. Returns whether there are any.
     fn join_missed_groups(&mut self, sim: &Simulation, restored: &SharedConfig) -> bool {
-        let (directory, world) = (restored.directory(), sim.world());
+        let directory = restored.directory();
+        let world = sim.world();
         let groups = directory.groups().iter();
         let forgotten = groups.filter(|(id, _)| directory.stage_of(**id) == GroupStage::Forgotten);
         let running = forgotten.filter_map(|(_, it)| world.checks.cluster_of_group(it.name()));

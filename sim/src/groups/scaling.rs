@@ -69,7 +69,8 @@ impl Measurement {
 
     /// The properties that do not hold.
     fn failures(&self, first: &Self) -> Vec<&'static str> {
-        let (throughput, outages) = (&self.throughput, &self.outages);
+        let throughput = &self.throughput;
+        let outages = &self.outages;
         let messages = throughput.messages_per_grant / first.throughput.messages_per_grant;
         let properties = [
             (
@@ -94,7 +95,8 @@ impl Measurement {
     }
 
     fn to_row(self, first: &Self) -> String {
-        let (throughput, Outages { inside, outside }) = (self.throughput, self.outages);
+        let throughput = self.throughput;
+        let Outages { inside, outside } = self.outages;
         format!(
             "| {} | {:.0} | {:.1} % | {:.1} % | {:.2} | {:.4} | {} of {} | {} of {} |",
             self.groups,
@@ -117,7 +119,8 @@ pub fn run(options: &Options) -> ExitCode {
         "| groups | grants/s | of linear | leaders busy | messages per grant | of those, home's synchronization \
          | zones stopped in a lost region | in other regions |\n|---|---|---|---|---|---|---|---|"
     );
-    let (mut first, mut has_failed) = (None, false);
+    let mut first = None;
+    let mut has_failed = false;
     for groups in &options.groups {
         let row = match measure(*groups, options) {
             Ok(row) => row,

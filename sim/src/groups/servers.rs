@@ -164,7 +164,8 @@ impl GroupWorld {
     }
 
     pub(super) fn boot_node(&mut self, index: usize) {
-        let (date, seed) = (self.date(), Seed::new(self.rand.next_u64()));
+        let date = self.date();
+        let seed = Seed::new(self.rand.next_u64());
         let clock = self.draw_clock();
         let level = self.stored_level();
         let server = &mut self.servers[index];
@@ -180,7 +181,8 @@ impl GroupWorld {
             fence_floor: Fence::floor_at(date),
         };
         server.clock = clock;
-        let (secrets, now) = (Secrets::new([7; 32]), server.clock.read(self.now));
+        let secrets = Secrets::new([7; 32]);
+        let now = server.clock.read(self.now);
         let node = Node::boot(&config, origin, recovered, snapshot, &secrets, seed, now)
             .with_stored_level(level);
         (server.node, server.tick_at) = (Some(node.with_limits(self.limits)), None);
@@ -284,15 +286,16 @@ impl GroupWorld {
         if !self.is_serving(process) {
             return;
         }
-        let (index, now) = (process.0, self.servers[process.0].clock.read(self.now));
+        let index = process.0;
+        let now = self.servers[process.0].clock.read(self.now);
         let mut inputs = VecDeque::from([input]);
         while let Some((input, node)) = inputs.pop_front().zip(self.servers[index].node.as_mut()) {
             let mut outputs = Vec::new();
             node.step(now, input, &mut outputs);
             node.step(now, Input::Flush, &mut outputs);
-            let sender = node.id_and_boot();
+            let (from, boot) = node.id_and_boot();
             for output in outputs {
-                inputs.extend(self.handle_output(process, sender, output));
+                inputs.extend(self.handle_output(process, from, boot, output));
             }
         }
         self.check_ownership(index);
@@ -315,14 +318,16 @@ impl GroupWorld {
     fn handle_output(
         &mut self,
         process: Process,
-        (from, boot): (NodeId, Boot),
+        from: NodeId,
+        boot: Boot,
         output: Output,
     ) -> Option<Input> {
         let index = process.0;
         match output {
             Output::Send { to, message } => {
                 let to = self.members[&(self.servers[index].cluster()?, to)];
-                let (delay, receiver) = (self.link_delay(index, to)?, (to, self.servers[to].start));
+                let delay = self.link_delay(index, to)?;
+                let receiver = (to, self.servers[to].start);
                 let message = Input::Peer {
                     from,
                     boot,

@@ -60,7 +60,7 @@ pub(super) struct Simulation {
     awaited: Rc<Cell<usize>>,
 }
 
-pub(super) fn request(zone: ZoneId, client: RetryIdentity, ask: ClientRequest) -> Request {
+pub(super) fn request(zone: ZoneId, client: RetryIdentity, body: ClientRequest) -> Request {
     Request {
         zone,
         principal: Principal::Local,
@@ -70,7 +70,7 @@ pub(super) fn request(zone: ZoneId, client: RetryIdentity, ask: ClientRequest) -
         from: None,
         claimant: None,
         timing: RequestTiming::default(),
-        ask,
+        body,
     }
 }
 
@@ -204,7 +204,8 @@ impl Simulation {
         request: Request,
         timeout: Nanos,
     ) -> Option<Reply> {
-        let (process, sent) = (connection.process, self.now());
+        let process = connection.process;
+        let sent = self.now();
         if !self.world().is_serving(process) {
             return self.wait_for(MS, |_| None).await;
         }
@@ -227,7 +228,8 @@ impl Simulation {
         let mut world = self.world();
         world.calls.open.remove(&tag);
         if reply.is_none() {
-            let (after_request, returns) = ((sent + delay).saturating_sub(world.now), false);
+            let after_request = (sent + delay).saturating_sub(world.now);
+            let returns = false;
             let gone = Event::Input(process, Input::Gone { tag, returns });
             world.schedule(after_request + MS, gone);
         }

@@ -262,7 +262,8 @@ impl Disk {
             !gone
         });
         for file in self.files.values_mut() {
-            let (mut survived, mut lost) = (0, 0);
+            let mut survived = 0;
+            let mut lost = 0;
             file.durable.resize(file.cache.len(), 0);
             for sector in std::mem::take(&mut file.dirty) {
                 let keep = fate.draw_survival(rand);

@@ -146,17 +146,17 @@ impl Net {
 
     /// Holds back the frames of one direction that are sent between these moments. They arrive in a
     /// burst at the end.
-    pub fn clog_link(&mut self, (from, to): (usize, usize), begin: Nanos, until: Nanos) {
+    pub fn clog_link(&mut self, from: usize, to: usize, begin: Nanos, until: Nanos) {
         self.link(from, to).clog(begin, until);
     }
 
     /// Makes one direction fail and recover in turns.
-    pub fn flap_link(&mut self, (from, to): (usize, usize), turn: Nanos, until: Nanos) {
+    pub fn flap_link(&mut self, from: usize, to: usize, turn: Nanos, until: Nanos) {
         self.link(from, to).flap(turn, until);
     }
 
     /// Makes the receiver of a link take only one frame in each `gap`.
-    pub fn throttle_receiver(&mut self, (from, to): (usize, usize), gap: Nanos, until: Nanos) {
+    pub fn throttle_receiver(&mut self, from: usize, to: usize, gap: Nanos, until: Nanos) {
         self.link(from, to).throttle_receiver(gap, until);
     }
 
@@ -186,7 +186,8 @@ impl Net {
     /// Sends `frame`. Returns the frames that arrive because of it, and when.
     pub fn send(&mut self, now: Nanos, frame: Frame, marks: &mut Marks) -> Vec<(Nanos, Frame)> {
         self.rand.seek_to_time(now);
-        let (from, to) = (frame.from, frame.to);
+        let from = frame.from;
+        let to = frame.to;
         let index = from * self.servers + to;
         let mut arrivals = Vec::new();
         if self.links[index].is_down(now, marks) {

@@ -83,7 +83,8 @@ fn find_outside_parens(text: &str, mut at: usize, targets: &[char]) -> Option<us
 
 /// The functions of a source file, without those inside of others.
 fn find_functions(text: &str) -> Vec<Function<'_>> {
-    let (mut found, mut at) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut at = 0;
     let mut before = ' ';
     while let Some(c) = text[at..].chars().next() {
         let end = skip_literal_or_comment(text, at);
@@ -115,7 +116,8 @@ fn find_functions(text: &str) -> Vec<Function<'_>> {
 
 /// The text outside of the bodies, without white space.
 fn text_outside_bodies(text: &str, functions: &[Function<'_>]) -> String {
-    let (mut left, mut at) = (String::new(), 0);
+    let mut left = String::new();
+    let mut at = 0;
     for function in functions {
         left.push_str(&text[at..function.body.start]);
         at = function.body.end;

@@ -44,7 +44,8 @@ impl Verdict {
 
     fn parse(line: &str) -> Option<Self> {
         let mut fields = line.split('\t').map(str::to_owned);
-        let (name, patch) = (fields.next()?, fields.next()?);
+        let name = fields.next()?;
+        let patch = fields.next()?;
         let killed_by = fields.next()?;
         let mut field = || fields.next().unwrap_or_default();
         Some(Self {

@@ -39,7 +39,8 @@ impl RunCase {
     pub fn to_toml(&self, commit: &str) -> String {
         let body = toml::to_string(self);
         let body = body.unwrap_or_else(|error| panic!("a plan is TOML: {error}"));
-        let (faults, wishes) = (self.plan.faults.len(), self.decision_count());
+        let faults = self.plan.faults.len();
+        let wishes = self.decision_count();
         format!(
             "# cargo sim --replay FILE   # at commit {commit}\n# {} servers, {} clients, {faults} faults, {wishes} wishes\n{body}",
             self.plan.servers, self.plan.load.clients

@@ -14,7 +14,8 @@ const MARKS_A_LINE: usize = 3;
 impl Failure {
     /// The command that repeats the run.
     pub fn replay_command(&self, commit: &str) -> String {
-        let (seed, scenario) = (self.seed, self.scenario.name());
+        let seed = self.seed;
+        let scenario = self.scenario.name();
         format!("cargo sim {seed:#x} --scenario {scenario} --trace   # at commit {commit}")
     }
 }
@@ -29,7 +30,8 @@ impl Totals {
             let hit: Vec<&Mark> = Mark::ALL.iter().filter(hit).collect();
             for line in hit.chunks(MARKS_A_LINE) {
                 for mark in line {
-                    let (count, name) = (self.marks.count(**mark), mark.name());
+                    let count = self.marks.count(**mark);
+                    let name = mark.name();
                     append_fmt(&mut report, format_args!("{count:>9}  {name:<36}"));
                 }
                 report.truncate(report.trim_end().len());
@@ -74,7 +76,8 @@ impl Totals {
         );
         for (index, failure) in self.failures.iter().enumerate() {
             let comma = if index == 0 { "" } else { "," };
-            let (seed, scenario) = (failure.seed, failure.scenario.name());
+            let seed = failure.seed;
+            let scenario = failure.scenario.name();
             append_fmt(
                 &mut json,
                 format_args!(

@@ -11,7 +11,8 @@ const REPEAT_EVERY: u64 = 100;
 
 /// The violation if two runs of one seed differ.
 fn check_determinism(one: &RunResult, other: &RunResult) -> Option<RunViolation> {
-    let (one, other) = (one.trace_hash, other.trace_hash);
+    let one = one.trace_hash;
+    let other = other.trace_hash;
     (one != other).then(|| RunViolation {
         property: "a seed runs the same way twice".to_owned(),
         text: format!("a seed runs the same way twice: {one:016x} and {other:016x}"),

@@ -19,7 +19,8 @@ pub const HEAD: &str = "\
 
 /// One line: the state of `server`, and an event.
 pub fn format_line(now: Nanos, server: &Server, event: &str) -> String {
-    let (seconds, micros) = (now / 1_000_000_000, now % 1_000_000_000 / 1_000);
+    let seconds = now / 1_000_000_000;
+    let micros = now % 1_000_000_000 / 1_000;
     let time = format!("{seconds:>3}.{micros:06}");
     let name = server.index + 1;
     let Some(process) = server.process_ref() else {
@@ -31,11 +32,14 @@ pub fn format_line(now: Nanos, server: &Server, event: &str) -> String {
         return line.trim_end().to_owned();
     };
     let view = process.node.view();
-    let (accepted, chosen, applied) = (view.accepted, view.decided, view.applied);
+    let accepted = view.accepted;
+    let chosen = view.decided;
+    let applied = view.applied;
     let slots = format!("{}/{accepted}/{chosen}/{applied}", view.promised);
     let (tail, durable) = process.storage.appended_and_durable();
     let disk = format!("{tail}/{durable}");
-    let (role, ballot) = (view.role, view.ballot.to_string());
+    let role = view.role;
+    let ballot = view.ballot.to_string();
     format!("{time}  {name}  {role:<9}  {ballot:<6} {slots:<15} {disk:<6} {event}")
 }
 

@@ -31,7 +31,8 @@ impl Plan {
     /// Draws the lists that the options ask for.
     pub(super) fn draw_faults_and_decisions(&mut self, seed: u64) {
         self.faults = draw_faults(&self.nemesis, self.safety, seed);
-        let (closes, holds) = (self.nemesis.closes_every, self.nemesis.holds_every);
+        let closes = self.nemesis.closes_every;
+        let holds = self.nemesis.holds_every;
         self.add_faults(Fault::CloseZone, closes, Rand::stream(seed, "closings"));
         self.add_faults(Fault::HoldRequests, holds, Rand::stream(seed, "holds"));
         let mut takers = Rand::stream(seed, "takers");

@@ -23,7 +23,8 @@ impl Plan {
         if !rand.chance(200_000) {
             return;
         }
-        let (host, is_swarm) = (&mut self.host, scenario == Scenario::Swarm);
+        let host = &mut self.host;
+        let is_swarm = scenario == Scenario::Swarm;
         let most = if is_swarm { PRICE_MAX } else { REAL_PRICES.1 };
         host.work_price = rand.log_uniform(REAL_PRICES.0, most);
         host.disk_blocks = true;

@@ -78,7 +78,9 @@ impl TinyLimits {
             let value = rand.log_uniform(low, high);
             rand.chance(each_ppm).then_some(value as usize)
         };
-        let (commands, waiters, reads) = (some(1, 64), some(1, 64), some(1, 64));
+        let commands = some(1, 64);
+        let waiters = some(1, 64);
+        let reads = some(1, 64);
         Self {
             commands,
             waiters,

@@ -42,7 +42,7 @@ impl ScriptedCluster {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: ClientRequest::Acquire(Acquire {
+            body: ClientRequest::Acquire(Acquire {
                 wait_ms,
                 holder: Bytes::copy_from_slice(client.as_bytes()),
                 ..Acquire::of(
@@ -82,7 +82,7 @@ impl ScriptedCluster {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: ClientRequest::Read(query),
+            body: ClientRequest::Read(query),
         };
         let tag = Tag { conn, request: 2 };
         self.push_input(number - 1, Input::request(tag, request));

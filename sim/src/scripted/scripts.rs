@@ -332,7 +332,8 @@ pub fn compare_transcript(page: &Script) -> Result<TranscriptStatus, String> {
 
 /// Writes the transcript of a page to its file.
 pub fn write_transcript(page: &Script) -> Result<TranscriptStatus, String> {
-    let (path, played) = (transcript_path(page), page.play());
+    let path = transcript_path(page);
+    let played = page.play();
     if fs::read_to_string(&path).is_ok_and(|known| known == played) {
         return Ok(TranscriptStatus::Same);
     }

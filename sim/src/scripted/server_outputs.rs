@@ -43,7 +43,8 @@ impl ScriptedCluster {
             message,
         } = word;
         if self.servers[to].boot_number() == boots.1 {
-            let (from, boot) = (node_id(from), boots.0);
+            let from = node_id(from);
+            let boot = boots.0;
             self.push_input(
                 to,
                 Input::Peer {
@@ -63,7 +64,8 @@ impl ScriptedCluster {
             return false;
         };
         if let Some(done) = self.disks[index].pop_front() {
-            let (checkers, marks) = (&mut self.checkers, &mut self.marks);
+            let checkers = &mut self.checkers;
+            let marks = &mut self.marks;
             let next = self.servers[index].on_disk_done(self.now, done, checkers, marks);
             self.disks[index].extend(next.map(|(_, done)| done));
             self.checkers.replay_chosen_entries(&mut self.marks);
@@ -88,7 +90,8 @@ impl ScriptedCluster {
     pub(super) fn run_server(&mut self, index: usize) {
         self.checkers.errors.now = self.now;
         let outputs = self.servers[index].run_round(self.now);
-        let (server, marks) = (&self.servers[index], &mut self.marks);
+        let server = &self.servers[index];
+        let marks = &mut self.marks;
         self.checkers.observe_round(server, &outputs, marks);
         for output in outputs {
             if let Some(mut words) = describe_output(&output) {
@@ -126,7 +129,8 @@ impl ScriptedCluster {
             Output::Promise { ballot, membership } => {
                 let begun = self.servers[server].begin_promise_write(
                     self.now,
-                    (ballot, membership),
+                    ballot,
+                    membership,
                     &mut self.marks,
                 );
                 self.disks[server].extend(begun.map(|(_, done)| done));
@@ -141,25 +145,22 @@ impl ScriptedCluster {
                 bytes,
                 received,
             } => {
-                let (now, marks) = (self.now, &mut self.marks);
-                let begun = self.servers[server].append_snapshot_chunk(
-                    now,
-                    (slot, index),
-                    &bytes,
-                    received,
-                    marks,
-                );
+                let now = self.now;
+                let marks = &mut self.marks;
+                let begun = self.servers[server]
+                    .append_snapshot_chunk(now, slot, index, &bytes, received, marks);
                 self.disks[server].extend(begun.map(|(_, done)| done));
             }
             Output::SnapshotAbandoned => self.servers[server].abort_snapshot(),
             Output::SnapshotDone { id, chunks, keep } => {
-                let (now, marks) = (self.now, &mut self.marks);
-                let begun =
-                    self.servers[server].begin_snapshot_sync(now, (id, chunks), keep, marks);
+                let now = self.now;
+                let marks = &mut self.marks;
+                let begun = self.servers[server].begin_snapshot_sync(now, id, chunks, keep, marks);
                 self.disks[server].extend(begun.map(|(_, done)| done));
             }
             Output::Truncate { upto, snapshot } => {
-                let (now, marks) = (self.now, &mut self.marks);
+                let now = self.now;
+                let marks = &mut self.marks;
                 let begun = self.servers[server].begin_truncate(now, upto, snapshot, marks);
                 self.disks[server].extend(begun.map(|(_, done)| done));
             }

@@ -229,7 +229,8 @@ impl Storage {
         let mut plan = self.writer.slot_index().plan_read(from, upto);
         while let Some(piece) = plan.next_piece() {
             let bytes = disk.read(piece.segment.get());
-            let (start, len) = (piece.offset as usize, piece.len as usize);
+            let start = piece.offset as usize;
+            let len = piece.len as usize;
             let taken = plan.collect_entries(&piece, &bytes[start..start + len]);
             taken.unwrap_or_else(|damage| panic!("the log can be read again: {damage}"));
         }
@@ -251,7 +252,8 @@ impl Server {
         let next = process.storage.take_write_group(local);
         process.report_disk_space(marks);
         let (group, records, empty) = next?;
-        let (segment, offset) = (group.segment.get(), group.offset as usize);
+        let segment = group.segment.get();
+        let offset = group.offset as usize;
         let segment_bytes = sizes.segment_bytes(group.segment);
         if disk.create(segment, segment_bytes as usize) {
             process.storage.spare_segments -= 1;
@@ -311,12 +313,16 @@ impl Server {
     pub fn begin_promise_write(
         &mut self,
         now: Nanos,
-        promise: (Ballot, Option<Membership>),
+        ballot: Ballot,
+        membership: Option<Membership>,
         marks: &mut Marks,
     ) -> Option<ScheduledDiskOp> {
         let storage = &mut self.process()?.storage;
-        let open = storage.promise_next.replace(promise);
-        assert!(open.is_none(), "at most one promise is in flight (rule 4)");
+        let open = storage.promise_next.replace((ballot, membership));
+        assert!(
+            open.is_none(),
+            "at most one (ballot, membership) is in flight (rule 4)"
+        );
         self.begin_superblock_write(now, marks)
     }
 
@@ -569,7 +575,8 @@ fn payload_len(record: &Record) -> usize {
 impl Process {
     /// Tells the node about a change of the free space.
     fn report_disk_space(&mut self, marks: &mut Marks) {
-        let (before, space) = (self.storage.space, self.storage.disk_space());
+        let before = self.storage.space;
+        let space = self.storage.disk_space();
         if space == before {
             return;
         }

@@ -117,7 +117,8 @@ pub(super) type StoredSnapshots = (Snapshots, Option<RestoredSnapshot>);
 /// Reads a snapshot file, which must be complete and undamaged.
 fn read_snapshot_file(id: SnapshotId, bytes: &[u8]) -> Result<(ChunkIndex, Vec<Bytes>), String> {
     let mut reader = SnapshotReader::new(CLUSTER, id, bytes.len() as u64);
-    let (mut at, mut chunks) = (0, Vec::new());
+    let mut at = 0;
+    let mut chunks = Vec::new();
     while !reader.is_done() {
         let needed = reader.bytes_needed().map_err(|damage| damage.to_string())?;
         let taken = reader.feed(&bytes[at..at + needed]);
@@ -134,7 +135,8 @@ impl Server {
     /// content is synced before the name.
     pub(super) fn read_snapshots(&self, form: StateScope) -> Result<StoredSnapshots, String> {
         let mut snapshots = Snapshots::default();
-        let (mut newest, mut older) = (None, None);
+        let mut newest = None;
+        let mut older = None;
         for (id, file) in self.disk.snapshots.names() {
             let found = read_snapshot_file(*id, self.disk.read(*file));
             let (contents, chunks) =
@@ -169,7 +171,8 @@ impl Server {
     pub fn append_snapshot_chunk(
         &mut self,
         now: Nanos,
-        (slot, index): (Slot, u32),
+        slot: Slot,
+        index: u32,
         bytes: &[u8],
         received: Option<SnapshotRestorePlan>,
         marks: &mut Marks,
@@ -234,7 +237,8 @@ impl Server {
     pub fn begin_snapshot_sync(
         &mut self,
         now: Nanos,
-        (id, chunks): (SnapshotId, u32),
+        id: SnapshotId,
+        chunks: u32,
         keep: Vec<SnapshotId>,
         marks: &mut Marks,
     ) -> Option<ScheduledDiskOp> {
@@ -327,8 +331,8 @@ impl Server {
         marks.hit_if(is_witness, Mark::OpaqueTaken);
         process.snapshots.drop_old(disk, RETAINED_SNAPSHOTS, &keep);
         let stored = process.snapshots.stored.len();
-        let (whose, usage) = ((index, self.servers), &mut checkers.usage[index]);
-        usage.on_snapshot_durable(whose, id.slot, stored, &mut checkers.errors);
+        let usage = &mut checkers.usage[index];
+        usage.on_snapshot_durable(index, self.servers, id.slot, stored, &mut checkers.errors);
         let is_pinned = stored > RETAINED_SNAPSHOTS;
         marks.hit_if(is_pinned, Mark::SnapshotPinned);
         process.inbox.push_back(match machine {

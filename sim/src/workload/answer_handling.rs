@@ -53,58 +53,49 @@ impl Client {
             } => {
                 self.last_slot = self.last_slot.max(*slot);
                 self.check_log_order(attempt.op, *slot, scene);
-                self.on_log_answer(attempt.op, answer, (*token, *slot), scene);
+                self.on_log_answer(attempt.op, answer, *token, *slot, scene);
             }
             Reply::Resumed => {
                 scene.marks.hit(Mark::SessionResumed);
                 self.finish_operation(attempt.op, scene);
             }
-            Reply::Read(LogPoint { slot, .. }, QueryResult::Lock(view)) => {
-                self.on_lock_read(view, (attempt.min_slot, *slot), scene);
+            Reply::Read(point, result) => {
+                self.on_query_result(attempt.op, attempt.min_slot, point.slot, result, scene)
+            }
+            Reply::Failed(failure) => self.on_request_failed(attempt.op, failure, scene),
+        }
+    }
+
+    fn on_query_result(
+        &mut self,
+        id: u64,
+        began: Slot,
+        slot: Slot,
+        result: &QueryResult,
+        scene: &mut ClientContext<'_>,
+    ) {
+        match result {
+            QueryResult::Lock(view) => {
+                self.on_lock_read(view, began, slot, scene);
                 let fences = view.holders.iter().map(|holder| holder.fence).collect();
-                if let Some(op) = self.finish_operation(attempt.op, scene) {
+                if let Some(op) = self.finish_operation(id, scene) {
                     self.record_call(&view.key, &op, CallOutcome::Read { fences }, scene);
                 }
             }
-            Reply::Read(
-                LogPoint { slot, .. },
-                QueryResult::Verdict(Verification { verdict, .. }),
-            ) => {
-                self.on_verified(attempt.op, verdict, (attempt.min_slot, *slot), scene);
-                self.finish_operation(attempt.op, scene);
+            QueryResult::Verdict(checked) => {
+                self.on_verified(id, &checked.verdict, began, slot, scene);
+                self.finish_operation(id, scene);
             }
-            Reply::Read(_, QueryResult::Events(page)) => {
-                self.on_lock_event_page(attempt.op, page, scene)
+            QueryResult::Events(page) => self.on_lock_event_page(id, page, scene),
+            QueryResult::Position(position) => self.on_queue_position(id, position.as_ref(), scene),
+            QueryResult::DryRun(outcome) => {
+                self.on_dry_run_answered(id, outcome, began, slot, scene)
             }
-            Reply::Read(_, QueryResult::Position(position)) => {
-                self.on_queue_position(attempt.op, position.as_ref(), scene)
+            QueryResult::Locks(page) => self.on_list_page(id, page, began, slot, scene),
+            QueryResult::OwnedGrant(proof) => {
+                self.on_owned_grant_found(id, proof.as_ref(), slot, scene)
             }
-            Reply::Read(LogPoint { slot, .. }, QueryResult::DryRun(outcome)) => {
-                self.on_dry_run_answered(attempt.op, outcome, (attempt.min_slot, *slot), scene);
-            }
-            Reply::Read(LogPoint { slot, .. }, QueryResult::Locks(page)) => {
-                self.on_list_page(attempt.op, page, (attempt.min_slot, *slot), scene);
-            }
-            Reply::Read(LogPoint { slot, .. }, QueryResult::OwnedGrant(proof)) => {
-                self.on_owned_grant_found(attempt.op, proof.as_ref(), *slot, scene);
-            }
-            Reply::Read(_, QueryResult::Config(_))
-            | Reply::Read(_, QueryResult::History(_))
-            | Reply::Read(_, QueryResult::Sessions(_))
-            | Reply::Read(_, QueryResult::SessionContents(_))
-            | Reply::Read(_, QueryResult::Waiting(_))
-            | Reply::Read(_, QueryResult::Limits(_))
-            | Reply::Read(_, QueryResult::Items(_))
-            | Reply::Read(_, QueryResult::Queues(_))
-            | Reply::Read(_, QueryResult::Servers(_))
-            | Reply::Read(_, QueryResult::Snapshot(_))
-            | Reply::Read(_, QueryResult::Extract(_))
-            | Reply::Read(_, QueryResult::WaiterNames(_))
-            | Reply::Read(_, QueryResult::RequestState(_))
-            | Reply::Read(_, QueryResult::Me(_)) => {
-                self.finish_operation(attempt.op, scene);
-            }
-            Reply::Failed(failure) => self.on_request_failed(attempt.op, failure, scene),
+            _ => drop(self.finish_operation(id, scene)),
         }
     }
 
@@ -142,7 +133,8 @@ impl Client {
     pub(super) fn on_lock_read(
         &mut self,
         view: &LockView,
-        slots: (Slot, Slot),
+        began: Slot,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::ReadAnswered);
@@ -153,10 +145,10 @@ impl Client {
         checkers
             .replay
             .reads
-            .on_read(slots, ZONE, view, &mut checkers.errors);
+            .on_read(began, slot, ZONE, view, &mut checkers.errors);
         checkers
             .replay
-            .check_metadata_read(slots.1, ZONE, view, &mut checkers.errors);
+            .check_metadata_read(slot, ZONE, view, &mut checkers.errors);
         if let Some(metadata) = &view.card {
             self.versions.insert(view.key.clone(), metadata.version);
         }
@@ -176,16 +168,18 @@ impl Client {
         &mut self,
         id: u64,
         verdict: &Verdict,
-        slots: (Slot, Slot),
+        began: Slot,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::Verified);
         let checkers = &mut *scene.checkers;
-        let (reads, errors) = (&checkers.replay.reads, &mut checkers.errors);
-        reads.on_verify_answered(slots, ZONE, verdict, errors);
+        let reads = &checkers.replay.reads;
+        let errors = &mut checkers.errors;
+        reads.on_verify_answered(began, slot, ZONE, verdict, errors);
         checkers
             .replay
-            .check_revocation_reported(slots.1, ZONE, verdict, errors, scene.marks);
+            .check_revocation_reported(slot, ZONE, verdict, errors, scene.marks);
         let Some(op) = self.ops.get(&id) else {
             return;
         };
@@ -238,7 +232,8 @@ impl Client {
         &mut self,
         id: u64,
         answer: &Answer,
-        (token, slot): (Option<Token>, Slot),
+        token: Option<Token>,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         match answer {
@@ -254,7 +249,7 @@ impl Client {
         }
         self.record_answer_as_calls(&op, answer, scene);
         if let OpKind::Convert(change) = &op.kind {
-            self.on_converted(change, (answer, token), op.first_sent, scene);
+            self.on_converted(change, answer, token, op.first_sent, scene);
         }
         let errors = &mut scene.checkers.errors;
         errors.check(
@@ -277,7 +272,7 @@ impl Client {
                 ttl_ms,
                 renewal,
                 ..
-            } => self.on_renewed(*fence, *ttl_ms, *renewal, (op.first_sent, slot), scene),
+            } => self.on_renewed(*fence, *ttl_ms, *renewal, op.first_sent, slot, scene),
             Answer::Released { entered: 1.., .. } => {}
             Answer::Released { fence, already, .. } => {
                 let mark = [Mark::Released, Mark::ReleasedAlready][usize::from(*already)];
@@ -300,7 +295,9 @@ impl Client {
                 self.on_kept_alive(*session, taken, op.first_sent, *ttl_ms, slot, scene);
             }
             Answer::SessionClosed { session } => self.on_session_closed(*session, scene),
-            Answer::Configured { mark } => self.config_seen = self.config_seen.max(mark.change),
+            Answer::Configured { config_version } => {
+                self.config_seen = self.config_seen.max(config_version.change)
+            }
             Answer::Forced { hard: false, .. } => self.maybe_verify_revoked(&op, scene),
             Answer::Refused(refusal) => self.on_refused(&op, refusal, scene),
             _ => self.on_item_answer(&op, answer, scene),
@@ -308,7 +305,7 @@ impl Client {
     }
 
     fn record_answer_as_calls(&mut self, op: &Op, answer: &Answer, scene: &mut ClientContext<'_>) {
-        match (answer, &op.request.ask) {
+        match (answer, &op.request.body) {
             // Of a re-entrant grant only the first entry counts as a grant, and only the last
             // release as a release.
             (Answer::Granted(grant), _) if !self.is_first_grant_answer(grant) => {}
@@ -329,7 +326,8 @@ impl Client {
             (Answer::Converted { .. }, _) if matches!(op.kind, OpKind::ConvertToSame) => {}
             (Answer::Converted { fence }, ClientRequest::Convert(convert)) => {
                 for part in convert.parts.iter() {
-                    let (fence, mode) = (*fence, part.mode);
+                    let fence = *fence;
+                    let mode = part.mode;
                     self.record_call(&part.key, op, CallOutcome::Converted { fence, mode }, scene);
                 }
             }
@@ -361,7 +359,8 @@ impl Client {
                 | ClientRequest::FailAttempt { proof }
                 | ClientRequest::ReportFailure { proof, .. },
             ) => {
-                let (fence, already) = (proof.fence, false);
+                let fence = proof.fence;
+                let already = false;
                 self.record_call(
                     &proof.key,
                     op,
@@ -379,7 +378,8 @@ impl Client {
     pub(super) fn extend_grant_validity(
         &mut self,
         fence: Fence,
-        (until, slot): (u64, Slot),
+        until: u64,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         let until_true = self.valid_until(scene, until);
@@ -390,7 +390,7 @@ impl Client {
             let checkers = &mut *scene.checkers;
             checkers
                 .validity
-                .on_extended((ZONE, fence), until_true, slot, &mut checkers.errors);
+                .on_extended(ZONE, fence, until_true, slot, &mut checkers.errors);
         }
     }
 
@@ -427,7 +427,7 @@ impl Client {
             // The client may believe in a revoked grant until its end.
             let revoked = taken.iter().find(|taken| taken.fence == fence);
             let ms = revoked.map_or(ttl_ms, |revoked| revoked.remaining_ms.min(ttl_ms));
-            self.extend_grant_validity(fence, (until(ms), slot), scene);
+            self.extend_grant_validity(fence, until(ms), slot, scene);
         }
     }
 
@@ -571,7 +571,7 @@ impl Client {
         scene: &mut ClientContext<'_>,
     ) {
         let errors = &mut scene.checkers.errors;
-        let named = match (&op.request.ask, op.request.client) {
+        let named = match (&op.request.body, op.request.client) {
             (ClientRequest::KeepAlive { session } | ClientRequest::CloseSession { session }, _) => {
                 Some(*session)
             }
@@ -655,7 +655,7 @@ impl Client {
             Failure::Busy => {
                 scene.marks.hit(Mark::AnsweredBusy);
                 // A server accepts few watches. Clients that insist would keep each other waiting.
-                if matches!(op.request.ask, ClientRequest::Watch(_)) {
+                if matches!(op.request.body, ClientRequest::Watch(_)) {
                     self.finish_operation(id, scene);
                     return;
                 }

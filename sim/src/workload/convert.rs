@@ -146,11 +146,10 @@ impl Client {
 
     fn rely_on_weaker_mode(&self, held: &HeldGrant, part: &Part, scene: &mut ClientContext<'_>) {
         let checkers = &mut *scene.checkers;
-        checkers.validity.on_downgraded((ZONE, held.fence), part);
-        let less = (held.fence, part.mode);
+        checkers.validity.on_downgraded(ZONE, held.fence, part);
         checkers
             .calls
-            .on_downgrade_requested(self.index, &part.key, scene.now, less);
+            .on_downgrade_requested(self.index, &part.key, scene.now, held.fence, part.mode);
     }
 
     /// Whether a grant is being converted.
@@ -163,7 +162,8 @@ impl Client {
     /// Renews a grant after its conversion.
     pub(super) fn renew_converted(&self, fence: Fence, scene: &mut ClientContext<'_>) {
         if self.is_converting(fence) {
-            let (at, reason) = (scene.now + RENEW_AFTER, WakeReason::Renew { fence });
+            let at = scene.now + RENEW_AFTER;
+            let reason = WakeReason::Renew { fence };
             scene.actions.push(ClientAction::Wake { at, reason });
         }
     }
@@ -186,7 +186,8 @@ impl Client {
     pub(super) fn on_converted(
         &mut self,
         change: &Conversion,
-        (answer, token): (&Answer, Option<Token>),
+        answer: &Answer,
+        token: Option<Token>,
         first_sent: u64,
         scene: &mut ClientContext<'_>,
     ) {
@@ -194,7 +195,7 @@ impl Client {
         match answer {
             Answer::Granted(grant) => {
                 if let Some(token) = token {
-                    self.on_upgraded(held, (grant, token), first_sent, scene);
+                    self.on_upgraded(held, grant, token, first_sent, scene);
                 }
             }
             Answer::Converted { .. } => self.on_converted_in_place(held, &change.to, scene),
@@ -234,7 +235,8 @@ impl Client {
     fn on_upgraded(
         &mut self,
         held: &HeldGrant,
-        (grant, token): (&Grant, Token),
+        grant: &Grant,
+        token: Token,
         first_sent: u64,
         scene: &mut ClientContext<'_>,
     ) {
@@ -257,9 +259,10 @@ impl Client {
             return;
         }
         let until = self.valid_until(scene, held.until);
-        let (errors, beliefs) = (&mut scene.checkers.errors, &mut scene.checkers.validity);
+        let errors = &mut scene.checkers.errors;
+        let beliefs = &mut scene.checkers.validity;
         let grant_id = (ZONE, held.fence);
-        beliefs.on_grant_received(scene.now, self.index, (grant_id, parts), until, errors);
+        beliefs.on_grant_received(scene.now, self.index, grant_id, parts, until, errors);
         self.held.push(HeldGrant {
             parts: parts.clone(),
             ..held.clone()

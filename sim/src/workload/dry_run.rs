@@ -95,7 +95,7 @@ impl Client {
         let request = Box::new(request.clone());
         let is_stale = false;
         let request = ClientRequest::Explain {
-            ask: request,
+            body: request,
             is_stale,
         };
         self.start_operation(OpKind::DryRun(Box::new(command)), client, request, scene);
@@ -106,7 +106,8 @@ impl Client {
         &mut self,
         op: u64,
         outcome: &DryRun,
-        (began, slot): (Slot, Slot),
+        began: Slot,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         let Some(op) = self.finish_operation(op, scene) else {
@@ -119,8 +120,9 @@ impl Client {
             || format!("{outcome:?} at {slot}, answers had spoken of {began}"),
         );
         if let OpKind::DryRun(command) = &op.kind {
-            let (history, errors) = (&mut checkers.replay, &mut checkers.errors);
-            history.on_dry_run_answered((slot, command), outcome, errors, scene.marks);
+            let history = &mut checkers.replay;
+            let errors = &mut checkers.errors;
+            history.on_dry_run_answered(slot, command, outcome, errors, scene.marks);
         }
     }
 }

@@ -50,7 +50,7 @@ impl Client {
 
     /// Some clients of pools verify a grant that they have revoked.
     pub(super) fn maybe_verify_revoked(&mut self, op: &Op, scene: &mut ClientContext<'_>) {
-        if let ClientRequest::Force(force) = &op.request.ask
+        if let ClientRequest::Force(force) = &op.request.body
             && self.rand.chance(self.knobs.pool_ppm)
         {
             let verify = Verify::fence(force.key.clone(), force.fence);

@@ -177,10 +177,8 @@ impl Client {
         let mode = Mode::Shared;
         let mut parts = vec![Part { key, mode }];
         if self.rand.chance(300_000) {
-            let (key, mode) = (
-                self.random_lock_key(),
-                self.random_element(&[mode, Mode::Exclusive]),
-            );
+            let key = self.random_lock_key();
+            let mode = self.random_element(&[mode, Mode::Exclusive]);
             parts.push(Part { key, mode });
         }
         let is_busy = parts
@@ -194,10 +192,8 @@ impl Client {
             let text = format!("repo = {:?}", self.random_element(&REPOS));
             Selector::parse(&text).expect("this is a selector")
         });
-        let (queue, order) = (
-            self.random_element(&QUEUES),
-            self.random_element(&ChannelOrder::ALL),
-        );
+        let queue = self.random_element(&QUEUES);
+        let order = self.random_element(&ChannelOrder::ALL);
         item_claim_lock_set(queue, selector.as_ref(), order)
     }
 
@@ -252,7 +248,7 @@ impl Client {
         answer: &Answer,
         scene: &mut ClientContext<'_>,
     ) {
-        match (answer, &op.request.ask) {
+        match (answer, &op.request.body) {
             (Answer::Completed { .. }, ClientRequest::Complete { proof }) => {
                 self.held.retain(|held| held.fence != proof.fence);
                 self.polls_at = 0;

@@ -27,15 +27,16 @@ impl Client {
         &mut self,
         op: u64,
         page: &Page,
-        slots: (Slot, Slot),
+        began: Slot,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         let Some(asked) = self.ops.get(&op) else {
             return;
         };
-        if let ClientRequest::Read(Query::Pool(_)) = asked.request.ask {
+        if let ClientRequest::Read(Query::Pool(_)) = asked.request.body {
             self.finish_operation(op, scene);
-            return self.on_pool_page(page, slots.0, slots.1, scene);
+            return self.on_pool_page(page, began, slot, scene);
         }
         scene.marks.hit_if(page.locks.len() > 1, Mark::Listed);
         let keys = page.locks.iter().map(|lock| &lock.key);
@@ -45,7 +46,7 @@ impl Client {
             || format!("{page:?}"),
         );
         for lock in &page.locks {
-            self.on_lock_read(lock, slots, scene);
+            self.on_lock_read(lock, began, slot, scene);
         }
         self.finish_operation(op, scene);
     }

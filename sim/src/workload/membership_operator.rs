@@ -20,7 +20,7 @@ pub fn config_change_request(shared: &SharedConfig, change: Change, request: u64
 }
 
 /// A request of the operator, with its tag. Each request needs its own number.
-pub fn operator_request(ask: ClientRequest, number: u64) -> (Tag, Input) {
+pub fn operator_request(body: ClientRequest, number: u64) -> (Tag, Input) {
     let tag = Tag {
         conn: OPERATOR,
         request: number,
@@ -34,7 +34,7 @@ pub fn operator_request(ask: ClientRequest, number: u64) -> (Tag, Input) {
         from: None,
         claimant: None,
         timing: RequestTiming::default(),
-        ask,
+        body,
     };
     (tag, Input::request(tag, request))
 }

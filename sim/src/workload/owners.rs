@@ -69,7 +69,7 @@ impl Client {
         let Some(op) = self.finish_operation(id, scene) else {
             return;
         };
-        let ClientRequest::Read(Query::OwnedGrant { key, owner }) = op.request.ask else {
+        let ClientRequest::Read(Query::OwnedGrant { key, owner }) = op.request.body else {
             return;
         };
         let checkers = &mut *scene.checkers;

@@ -29,7 +29,7 @@ impl Op {
     /// Every other attempt of a claim for a pool lacks a candidate, as if it followed a new search.
     pub(super) fn vary_candidates(&mut self, scene: &ClientContext<'_>) {
         if let OpKind::Acquire(first) = &self.kind
-            && let ClientRequest::Acquire(next) = &mut self.request.ask
+            && let ClientRequest::Acquire(next) = &mut self.request.body
             && first.search_hash.is_some()
             && keeps_search_hashes(scene)
             && first.parts.count() > first.wanted_count()
@@ -75,7 +75,7 @@ impl Client {
         let searches = self
             .ops
             .values()
-            .filter(|it| matches!(it.request.ask, ClientRequest::Read(Query::Pool(_))));
+            .filter(|it| matches!(it.request.body, ClientRequest::Read(Query::Pool(_))));
         if searches.count() >= OPEN_SEARCHES_MAX {
             return;
         }

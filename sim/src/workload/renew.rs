@@ -40,7 +40,8 @@ impl Client {
         fence: Fence,
         ttl_ms: u64,
         number: Option<u32>,
-        (sent, slot): (u64, Slot),
+        sent: u64,
+        slot: Slot,
         scene: &mut ClientContext<'_>,
     ) {
         scene.marks.hit(Mark::Renewed);
@@ -50,7 +51,7 @@ impl Client {
         held.renewal = held.renewal.max(number.unwrap_or(0));
         if held.ttl_changed_at <= sent {
             let until = sent.saturating_add(lease_validity_ns(ttl_ms));
-            self.extend_grant_validity(fence, (until, slot), scene);
+            self.extend_grant_validity(fence, until, slot, scene);
         }
     }
 
@@ -79,7 +80,7 @@ impl Client {
             held.ttl_changed_at = local;
         }
         let beliefs = &mut scene.checkers.validity;
-        beliefs.on_shortened((ZONE, fence), until_true);
+        beliefs.on_shortened(ZONE, fence, until_true);
         Some(ttl_ms)
     }
 }

@@ -377,7 +377,8 @@ impl Client {
         let mut parts: Vec<Part> = Vec::new();
         for _ in 0..count {
             let index = self.rand.index(self.keys.len());
-            let (key, mode) = (self.keys[index].clone(), self.random_mode(index));
+            let key = self.keys[index].clone();
+            let mode = self.random_mode(index);
             if parts.iter().all(|part| part.key != key) && !self.is_holding_or_claiming(&key) {
                 parts.push(Part { key, mode });
             }
@@ -515,7 +516,7 @@ impl Client {
                 OpKind::Release { fence },
                 self.item_report_request(proof, draining),
             ),
-            _ => self.release_or_transfer_request((fence, &parts), proof, all),
+            _ => self.release_or_transfer_request(fence, &parts, proof, all),
         };
         self.start_operation(doing, name, request, scene);
         self.maybe_restrict_released_lock(&parts, scene);
@@ -548,7 +549,7 @@ impl Client {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: call,
+            body: call,
         };
         let op = Op {
             kind: doing,
@@ -577,7 +578,8 @@ impl Client {
             conn: self.connection_id(),
             request,
         };
-        let (server, timeout) = (self.home, self.rand.exponential(self.knobs.timeout));
+        let server = self.home;
+        let timeout = self.rand.exponential(self.knobs.timeout);
         let Some(timing) = self.ops.get(&id).map(|op| self.attempt_timing(op)) else {
             return;
         };

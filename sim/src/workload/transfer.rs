@@ -32,7 +32,8 @@ impl Client {
     /// several times is refused.
     pub(super) fn release_or_transfer_request(
         &mut self,
-        (fence, parts): (Fence, &LockSet),
+        fence: Fence,
+        parts: &LockSet,
         proof: Proof,
         all: bool,
     ) -> (OpKind, ClientRequest) {

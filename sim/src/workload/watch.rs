@@ -25,12 +25,14 @@ impl Client {
             return self.start_operation(OpKind::Position, RetryIdentity::None, request, scene);
         }
         let of = if self.reads.is_multiple_of(2) {
-            let (prefix, selector) = (Bytes::new(), None);
+            let prefix = Bytes::new();
+            let selector = None;
             Scope::Locks { prefix, selector }
         } else {
             Scope::Lock(key)
         };
-        let (after, limit) = (Some(self.last_event), EVENTS);
+        let after = Some(self.last_event);
+        let limit = EVENTS;
         let query = EventQuery { of, after, limit };
         let request = match self.reads / 3 % 4 {
             0 => ClientRequest::Read(Query::Events(query.clone())),
@@ -80,7 +82,7 @@ impl Client {
         let has_events = !page.transitions.is_empty();
         scene.marks.hit_if(has_events, Mark::ToldWhatHappened);
         scene.marks.hit_if(page.is_cut, Mark::HistoryCut);
-        let is_over = !has_events && matches!(op.request.ask, ClientRequest::Watch(_));
+        let is_over = !has_events && matches!(op.request.body, ClientRequest::Watch(_));
         scene.marks.hit_if(is_over, Mark::NothingHappened);
         let checkers = &mut *scene.checkers;
         checkers

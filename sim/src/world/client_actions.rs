@@ -41,7 +41,8 @@ impl World {
                 tag,
                 mut request,
             } => {
-                let (server, sent) = (self.reachable_server(server), self.now);
+                let server = self.reachable_server(server);
+                let sent = self.now;
                 let (at, gone_at) = self.request_arrival_times(server, &mut request, sent + travel);
                 self.requests.insert(tag, (server, gone_at));
                 self.queue.push(
@@ -97,7 +98,6 @@ impl World {
         sent: Nanos,
     ) {
         if let Some(process) = self.servers[server].process_ref() {
-            let receiver = (node_id(server), process.boot);
             let is_abandoned = self.now > sent + SECOND && !self.requests.contains_key(&tag);
             self.marks.hit_if(is_abandoned, Mark::AbandonedArrives);
             self.checkers.open_requests.on_request(process, tag);
@@ -110,10 +110,14 @@ impl World {
             history
                 .refusals
                 .on_request(tag, &request, acknowledged, known, &mut self.marks);
-            history.not_applied.on_request(receiver, tag, &request);
+            history
+                .not_applied
+                .on_request(node_id(server), process.boot, tag, &request);
             let has_waited_here = request.timing.arrived.is_some();
-            let times = (sent, if has_waited_here { sent } else { self.now });
-            history.deadlines.on_request(receiver, &request, times);
+            let arrived = if has_waited_here { sent } else { self.now };
+            history
+                .deadlines
+                .on_request(node_id(server), process.boot, &request, sent, arrived);
             if !has_waited_here {
                 request.timing.arrived = Some(self.servers[server].clock.read(self.now));
             }

@@ -100,7 +100,7 @@ impl World {
         if held == 0 {
             return (at, at + 1);
         }
-        let is_renewal = matches!(request.ask, ClientRequest::Renew { .. });
+        let is_renewal = matches!(request.body, ClientRequest::Renew { .. });
         if matches!(request.client, RetryIdentity::Key(_))
             && !is_renewal
             && !is_timed_from_sending(request)

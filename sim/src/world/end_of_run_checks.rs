@@ -23,7 +23,8 @@ impl World {
             self.check_removed_stopped();
             self.check_zone_reopened();
             self.check_final_level();
-            let (history, errors) = (&self.checkers.replay, &mut self.checkers.errors);
+            let history = &self.checkers.replay;
+            let errors = &mut self.checkers.errors;
             history.check_final_permits_and_items(errors, &mut self.marks);
         }
     }
@@ -50,7 +51,8 @@ impl World {
                 self.healthy.contains(&index) && history.shared_config().takes_clients(node);
             serves && self.servers[index].boot_number() == boot
         };
-        let (grants, errors) = (&history.static_grants, &mut self.checkers.errors);
+        let grants = &history.static_grants;
+        let errors = &mut self.checkers.errors;
         grants.check_no_ownerless_grant(history.stamp(), is_held, is_healthy, errors);
     }
 
@@ -137,8 +139,10 @@ impl World {
         self.checkers.replay_chosen_entries(&mut self.marks);
         let membership = self.checkers.replay.shared_config().membership();
         let quorum = membership.quorum();
-        let (mut current, mut could_lead) = (0, false);
-        let (mut drained, shared) = (None, self.checkers.replay.shared_config().clone());
+        let mut current = 0;
+        let mut could_lead = false;
+        let mut drained = None;
+        let shared = self.checkers.replay.shared_config().clone();
         for index in self.healthy.clone() {
             let Some(process) = self.servers[index].process_ref() else {
                 let detail = format!("server {}", index + 1);
@@ -158,7 +162,8 @@ impl World {
             self.checkers
                 .errors
                 .check(!lags, "every whole server catches up", || {
-                    let (number, settled) = (index + 1, self.settled);
+                    let number = index + 1;
+                    let settled = self.settled;
                     format!("server {number} has applied slot {applied} of {settled}")
                 });
             let node = node_id(index);
@@ -166,7 +171,8 @@ impl World {
             could_lead |= is_current && !drains && membership.role(node) == Some(Role::Voter);
             drained = drained.or((drains && view.role == "leader").then_some(node));
             if view.applied == chosen && view.machine.scope() == StateScope::Full {
-                let (mine, theirs) = (self.checkers.replay.state_hash(), view.machine.state_hash());
+                let mine = self.checkers.replay.state_hash();
+                let theirs = view.machine.state_hash();
                 self.checkers
                     .errors
                     .check(mine == theirs, "equal logs give equal digests", || {

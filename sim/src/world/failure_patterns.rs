@@ -211,7 +211,8 @@ impl World {
             FailurePattern::Howard => {
                 let position = |server| order.iter().position(|at| *at == server).unwrap_or(0);
                 self.cut_links_except(|a, b| {
-                    let (low, high) = (position(a).min(position(b)), position(a).max(position(b)));
+                    let low = position(a).min(position(b));
+                    let high = position(a).max(position(b));
                     high < 3 || (low, high) == (1, 3) || (low, high) == (2, 4)
                 });
             }
@@ -370,7 +371,7 @@ impl World {
             let until = self.now + half + self.patterns.rand.below(half);
             let until = until + position as u64 * MS;
             for peer in 0..self.servers.len() {
-                self.net.clog_link((peer, *server), self.now, until);
+                self.net.clog_link(peer, *server, self.now, until);
             }
         }
     }
@@ -486,12 +487,14 @@ impl World {
             };
             let since = process.leaderless_since.unwrap_or(self.now);
             let promised = process.node.view().promised;
-            let (without, errors) = (self.now - since, &mut self.checkers.errors);
+            let without = self.now - since;
+            let errors = &mut self.checkers.errors;
             errors.check(
                 without < LEADERLESS_MAX,
                 "a server that hears a majority has a leader",
                 || {
-                    let (number, ms) = (index + 1, without / MS);
+                    let number = index + 1;
+                    let ms = without / MS;
                     format!(
                         "{graph:?}: server {number} has none for {ms} ms, and promised {promised}"
                     )

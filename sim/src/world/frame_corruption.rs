@@ -20,7 +20,7 @@ fn hello_message(from: usize, to: usize, boot: Boot) -> Hello {
         incarnation: first_incarnation(from),
         boot,
         epoch: Epoch::new(1),
-        mark: tenure_core::config::ConfigVersion::default(),
+        config_version: tenure_core::config::ConfigVersion::default(),
         level: 0,
     }
 }
@@ -33,7 +33,8 @@ impl World {
     /// The message as the receiver decodes it; none if it was damaged and refused.
     pub(super) fn encode_and_decode(
         &mut self,
-        (from, to): (usize, usize),
+        from: usize,
+        to: usize,
         boot: Boot,
         message: Message,
     ) -> Option<Message> {

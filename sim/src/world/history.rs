@@ -142,7 +142,8 @@ impl World {
         let most = WALL_CLOCK_ERROR_MAX.as_millis() as u64;
         let ahead = Duration::from_millis(self.histories.rand.range(0, 2 * most));
         let time = true_time_of_day(self.now).minus(WALL_CLOCK_ERROR_MAX);
-        let (at, time) = (self.servers[index].clock.read(self.now), time.plus(ahead));
+        let at = self.servers[index].clock.read(self.now);
+        let time = time.plus(ahead);
         self.push_input_if_running(index, Input::WallClock { at, time });
     }
 
@@ -175,7 +176,8 @@ impl World {
         let rand = self.histories.rand.seek_to_time(self.now);
         let next = self.now + 1 + rand.exponential(TICK_MEAN);
         self.queue.push(next, Event::HistoryTick);
-        let (index, action) = (rand.index(self.servers.len()), rand.below(10));
+        let index = rand.index(self.servers.len());
+        let action = rand.below(10);
         let Some(store) = &mut self.histories.servers[index].store else {
             return self.ask_all_servers();
         };

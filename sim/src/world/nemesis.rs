@@ -158,14 +158,15 @@ impl World {
             }
             Fault::Clog => {
                 let other = self.random_server();
-                self.net.clog_link((any, other), self.now, self.now + stall);
+                self.net.clog_link(any, other, self.now, self.now + stall);
             }
             Fault::Swizzle => self.swizzle_random_links(stall),
             Fault::Flap => self.flap_random_links(stall),
             Fault::SlowReader => {
-                let (gap, until) = (self.nemesis.log_uniform(100_000, 20 * MS), self.now + stall);
+                let gap = self.nemesis.log_uniform(100_000, 20 * MS);
+                let until = self.now + stall;
                 self.for_each_server(|world, other| {
-                    world.net.throttle_receiver((other, any), gap, until)
+                    world.net.throttle_receiver(other, any, gap, until)
                 });
             }
             Fault::BlackHole => {
@@ -280,10 +281,10 @@ impl World {
         let step = stall / (links.len() as u64 + 1);
         let mut ends: Vec<u64> = (0..links.len() as u64).collect();
         self.nemesis.shuffle(&mut ends);
-        for ((link, begin), end) in links.into_iter().zip(0..).zip(ends) {
+        for (((sender, receiver), begin), end) in links.into_iter().zip(0..).zip(ends) {
             let from = self.now + begin * step;
             let until = self.now + stall + end * step;
-            self.net.clog_link(link, from, until);
+            self.net.clog_link(sender, receiver, from, until);
         }
     }
 
@@ -292,7 +293,7 @@ impl World {
         for from in 0..self.servers.len() {
             for to in 0..self.servers.len() {
                 if self.nemesis.chance(400_000) {
-                    self.net.flap_link((from, to), turn, self.now + stall);
+                    self.net.flap_link(from, to, turn, self.now + stall);
                 }
             }
         }
@@ -416,7 +417,8 @@ impl World {
         let membership = self.checkers.replay.shared_config().membership();
         let votes = |index: &usize| membership.role(node_id(*index)).is_some();
         let (mut voters, others): (Vec<usize>, Vec<usize>) = all.into_iter().partition(votes);
-        let (quorum, most) = (membership.quorum(), membership.seats().len());
+        let quorum = membership.quorum();
+        let most = membership.seats().len();
         let size = self.nemesis.range(quorum as u64, most as u64) as usize;
         self.marks.hit_if(
             size < most && self.plan.host.founders.is_some(),

@@ -180,7 +180,8 @@ impl World {
             Output::Promise { ballot, membership } => {
                 let begun = self.servers[index].begin_promise_write(
                     self.now,
-                    (ballot, membership),
+                    ballot,
+                    membership,
                     &mut self.marks,
                 );
                 self.schedule_disk_op(index, begun);
@@ -427,7 +428,7 @@ impl World {
             return;
         }
         let message = if self.plan.net.codec {
-            let Some(message) = self.encode_and_decode((from, to), from_boot, message) else {
+            let Some(message) = self.encode_and_decode(from, to, from_boot, message) else {
                 return;
             };
             message
@@ -460,7 +461,7 @@ impl World {
             ..
         } = frame;
         if !is_old {
-            self.observe_snapshot_message(to, (frame.from, boot), &message);
+            self.observe_snapshot_message(to, frame.from, boot, &message);
         }
         let from = node_id(frame.from);
         if let (Message::Pong { .. }, Some(process)) = (&message, self.servers[to].process_ref()) {

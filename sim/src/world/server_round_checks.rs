@@ -32,9 +32,14 @@ impl World {
         self.checkers
             .observe_round(server, outputs, &mut self.marks);
         if let Some(process) = server.process_ref() {
-            let round = (process, server.clock.clone().read(self.now));
-            let (open, errors) = (&mut self.checkers.open_requests, &mut self.checkers.errors);
-            open.on_round(round, outputs, errors);
+            let open = &mut self.checkers.open_requests;
+            let errors = &mut self.checkers.errors;
+            open.on_round(
+                process,
+                server.clock.clone().read(self.now),
+                outputs,
+                errors,
+            );
         }
         self.check_commit_latency(index);
     }
@@ -50,7 +55,8 @@ impl World {
         if !is_whole || u128::from(healed) < DELAYS.as_nanos() {
             return;
         }
-        let (delays, errors) = (process.commit_wait_time(), &mut self.checkers.errors);
+        let delays = process.commit_wait_time();
+        let errors = &mut self.checkers.errors;
         errors.check(delays < DELAYS, "a leader decides what it accepts", || {
             format!("server {} lets something wait for {delays:?}", index + 1)
         });
@@ -101,7 +107,9 @@ impl Checkers {
         let Some(process) = server.process_ref() else {
             return;
         };
-        let (index, view, errors) = (server.index, process.node.view(), &mut self.errors);
+        let index = server.index;
+        let view = process.node.view();
+        let errors = &mut self.errors;
         self.votes.on_decided(index, view.decided, errors);
         self.promises[index].on_decided(index, view.decided, errors);
         self.replay
@@ -158,7 +166,7 @@ impl Checkers {
             } if ballot.node == node_id(index) => {
                 self.votes
                     .check_ballot_base(*ballot, *base, &mut self.errors);
-                self.observe_proposal(index, boot, (*ballot, *slot), entry);
+                self.observe_proposal(index, boot, *ballot, *slot, entry);
             }
             Output::Reply {
                 tag,
@@ -169,11 +177,11 @@ impl Checkers {
                 if !matches!(answer, Answer::Queued { .. } | Answer::Offered { .. }) {
                     self.replay.not_applied.on_answered(*tag);
                 }
-                let who = (node_id(index), boot);
-                self.replay.on_reply(who, *slot, answer, &mut self.errors);
+                self.replay
+                    .on_reply(node_id(index), boot, *slot, answer, &mut self.errors);
                 if let Answer::Granted(grant) = answer {
                     let items = &mut self.replay.items;
-                    items.on_reply((*slot, grant), item.as_deref(), &mut self.errors);
+                    items.on_reply(*slot, grant, item.as_deref(), &mut self.errors);
                 }
             }
             Output::Reply {
@@ -211,8 +219,14 @@ impl Checkers {
         }
     }
 
-    fn observe_proposal(&mut self, index: usize, boot: Boot, at: (Ballot, Slot), entry: &Entry) {
-        let (ballot, slot) = at;
+    fn observe_proposal(
+        &mut self,
+        index: usize,
+        boot: Boot,
+        ballot: Ballot,
+        slot: Slot,
+        entry: &Entry,
+    ) {
         if let Some(next) = entry.next_membership()
             && !self.votes.record_stop_sign(&next)
         {
@@ -269,7 +283,8 @@ impl Checkers {
         else {
             return;
         };
-        let (promises, errors) = (&mut self.promises[index], &mut self.errors);
+        let promises = &mut self.promises[index];
+        let errors = &mut self.errors;
         promises.on_promise_sent(index, *ballot, errors);
         let part = PromisePart {
             ballot: *ballot,
@@ -282,9 +297,9 @@ impl Checkers {
 
     fn observe_message(&mut self, index: usize, boot: Boot, message: &Message) {
         match message {
-            Message::Ping { mark, .. } => {
+            Message::Ping { config_version, .. } => {
                 self.replay
-                    .check_config_version(index, *mark, &mut self.errors)
+                    .check_config_version(index, *config_version, &mut self.errors)
             }
             Message::Prepare { ballot, .. } => {
                 self.votes
@@ -304,7 +319,7 @@ impl Checkers {
                 self.votes.on_decided(index, *commit, &mut self.errors);
                 let mut slot = *first;
                 for entry in entries {
-                    self.observe_proposal(index, boot, (*ballot, slot), entry);
+                    self.observe_proposal(index, boot, *ballot, slot, entry);
                     slot = slot.next();
                 }
             }
@@ -314,7 +329,8 @@ impl Checkers {
                 promises.on_accepted_sent(
                     index,
                     *ballot,
-                    (base, *upto),
+                    base,
+                    *upto,
                     &self.votes,
                     &mut self.errors,
                 );

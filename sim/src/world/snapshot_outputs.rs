@@ -19,7 +19,8 @@ const TAKEN_AWAY_MAX: u32 = 3;
 
 impl World {
     pub(super) fn handle_snapshot_output(&mut self, index: usize, output: Output) {
-        let (now, marks) = (self.now, &mut self.marks);
+        let now = self.now;
+        let marks = &mut self.marks;
         let server = &mut self.servers[index];
         let begun = match output {
             Output::SnapshotChunk {
@@ -27,14 +28,14 @@ impl World {
                 index: chunk,
                 bytes,
                 received,
-            } => server.append_snapshot_chunk(now, (slot, chunk), &bytes, received, marks),
+            } => server.append_snapshot_chunk(now, slot, chunk, &bytes, received, marks),
             Output::SnapshotDone { id, chunks, keep } => {
                 // No note follows for a snapshot that is kept only for others, so its fetch ends
                 // here.
                 let process = server.process_ref();
                 let fetched = process.and_then(|process| process.fetched);
                 let is_fetched = fetched.is_some_and(|fetched| fetched.id == id);
-                let begun = server.begin_snapshot_sync(now, (id, chunks), keep, marks);
+                let begun = server.begin_snapshot_sync(now, id, chunks, keep, marks);
                 if is_fetched {
                     self.on_fetch_ended(index, true);
                 }
@@ -79,12 +80,13 @@ impl World {
     pub(super) fn observe_snapshot_message(
         &mut self,
         to: usize,
-        source: (usize, Boot),
+        from: usize,
+        boot: Boot,
         message: &Message,
     ) {
         let at = self.now;
         if let Message::SnapshotOffer { id, .. } = message {
-            self.check_snapshot_offer(to, source, *id);
+            self.check_snapshot_offer(to, from, boot, *id);
         }
         let Some(process) = self.servers[to].process() else {
             return;
@@ -93,20 +95,24 @@ impl World {
             && !process.snapshots.is_busy()
             && process.requested_snapshot == Some(*id)
         {
-            let resumed = |last: FetchedChunk| last.id == *id && last.source.0 != source.0;
+            let resumed = |last: FetchedChunk| last.id == *id && last.source.0 != from;
             let resumed = process.fetched.is_some_and(resumed);
             self.marks.hit_if(resumed, Mark::TransferResumed);
             let id = *id;
-            process.fetched = Some(FetchedChunk { id, source, at });
+            process.fetched = Some(FetchedChunk {
+                id,
+                source: (from, boot),
+                at,
+            });
         }
     }
 
     /// A server that is fetching a snapshot is offered a newer one instead. That may happen because
     /// messages overtake each other, but not again and again: under load the server would never
     /// finish.
-    fn check_snapshot_offer(&mut self, to: usize, source: (usize, Boot), id: SnapshotId) {
+    fn check_snapshot_offer(&mut self, to: usize, from: usize, boot: Boot, id: SnapshotId) {
         let now = self.now;
-        let has_space = self.servers[source.0]
+        let has_space = self.servers[from]
             .process_ref()
             .is_some_and(|process| !process.snapshots.was_pruned);
         let Some(process) = self.servers[to].process() else {
@@ -116,7 +122,7 @@ impl World {
         let leads = view.role == "leader" && id.slot > view.decided;
         self.marks.hit_if(leads, Mark::OfferedWhileLeading);
         let is_cut = |last: &mut FetchedChunk| {
-            last.source == source && last.id.slot < id.slot && now - last.at < FRESH
+            last.source == (from, boot) && last.id.slot < id.slot && now - last.at < FRESH
         };
         let Some(last) = process.fetched.take_if(is_cut) else {
             return;
@@ -128,7 +134,8 @@ impl World {
             stays,
             "a server that fetches a snapshot completes it",
             || {
-                let (to, from) = (to + 1, source.0 + 1);
+                let to = to + 1;
+                let from = from + 1;
                 format!(
                     "server {from} sends server {to} snapshot {id} after a part of {}",
                     last.id

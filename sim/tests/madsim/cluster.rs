@@ -233,7 +233,8 @@ async fn serve(me: Member, record: Arc<ServerRecord>) {
         addresses.add(member.node, member.peer.clone());
     }
     let mesh = Mesh::start(
-        (addresses, tls.dialer()),
+        addresses,
+        tls.dialer(),
         published.clone(),
         PeerHandshake::new(config.clone(), incarnation, boot),
         Box::new(|_| Ok(())),

@@ -66,9 +66,9 @@ impl HttpClient {
     }
 }
 
-fn request(method: Method, target: &str, header: (&str, &str)) -> Request<Empty<Bytes>> {
+fn request(method: Method, target: &str, name: &str, value: &str) -> Request<Empty<Bytes>> {
     let request = Request::builder().method(method).uri(target);
-    let request = request.header("host", "tenure").header(header.0, header.1);
+    let request = request.header("host", "tenure").header(name, value);
     request.body(Empty::new()).expect("it is right")
 }
 
@@ -109,7 +109,7 @@ async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name
     let target = format!("/v1/locks/{name}?holder=http{id}&ttl={ttl}ms&wait={wait}ms");
     let once = format!("\"{id}-{}\"", thread_rng().r#gen::<u64>());
     let sent = clock::now();
-    let acquire = || request(Method::POST, &target, ("idempotency-key", &once));
+    let acquire = || request(Method::POST, &target, "idempotency-key", &once);
     let Some((200, grant)) = send_with_retries(browser, acquire).await else {
         return;
     };
@@ -125,7 +125,7 @@ async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name
     clock::sleep(random_ms(1, 600)).await;
     if thread_rng().gen_bool(0.3) {
         let sent = clock::now();
-        let renew = request(Method::PATCH, &target, ("lock-token", token));
+        let renew = request(Method::PATCH, &target, "lock-token", token);
         if let Some((200, _)) = browser.send(renew).await {
             let until = sent.plus(TTL);
             shared
@@ -135,6 +135,6 @@ async fn run_lock_cycle(id: u64, shared: &Shared, browser: &mut HttpClient, name
         clock::sleep(random_ms(1, 600)).await;
     }
     shared.recorder().on_ended(clock::now(), name, id);
-    let release = || request(Method::DELETE, &target, ("lock-token", token));
+    let release = || request(Method::DELETE, &target, "lock-token", token);
     send_with_retries(browser, release).await;
 }

@@ -82,7 +82,7 @@ fn queries(state: &State) -> Vec<(&'static str, ClientRequest)> {
         }))
     };
     let explain = ClientRequest::Explain {
-        ask: Box::new(take(TAINTED, None, Duration::ZERO)),
+        body: Box::new(take(TAINTED, None, Duration::ZERO)),
         is_stale: false,
     };
     let by_waiters = list_locks(PAGE_MAX, |it| it.order = order("waiting()"));

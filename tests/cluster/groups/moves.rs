@@ -192,12 +192,7 @@ pub(super) fn client_programs() -> Vec<PathBuf> {
     released.chain([tenure().to_owned()]).collect()
 }
 
-fn run_as_user(
-    groups: &Groups,
-    (program, key): (&Path, &str),
-    server: usize,
-    words: &str,
-) -> Output {
+fn run_as_user(groups: &Groups, program: &Path, key: &str, server: usize, words: &str) -> Output {
     let mut command = groups.command(program, server, words);
     command
         .env("TENURE_API_KEY", key)
@@ -218,7 +213,7 @@ fn move_under_load(groups: &Groups, key: &str) {
             let (is_over, words) = (&is_over, &words);
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
-                    let output = run_as_user(groups, (&program, key), server, words);
+                    let output = run_as_user(groups, &program, key, server, words);
                     assert!(output.status.success(), "{program:?}: {output:?}");
                 }
             });
@@ -230,7 +225,7 @@ fn move_under_load(groups: &Groups, key: &str) {
 fn each_program_has_its_rights_at_each_server(groups: &Groups, key: &str) {
     for program in client_programs() {
         for server in 0..groups.servers.len() {
-            let run = |words| run_as_user(groups, (&program, key), server, words);
+            let run = |words| run_as_user(groups, &program, key, server, words);
             let allowed = run("lock ann/a --zone shop -- true");
             assert!(
                 allowed.status.success(),

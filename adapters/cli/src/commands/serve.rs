@@ -62,8 +62,14 @@ fn run_with_restarts(serve: &ServeArgs) -> Result<(), Exit> {
     let mut bind_timeout = Duration::ZERO;
     loop {
         // Each start has its own runtime, which closes everything that the previous start had open.
-        let observers = (parent.as_deref(), notifier.reporter());
-        let served = run_server_once(serve, &settings, banner.take(), observers, bind_timeout);
+        let served = run_server_once(
+            serve,
+            &settings,
+            banner.take(),
+            parent.as_deref(),
+            notifier.reporter(),
+            bind_timeout,
+        );
         let Some(Ended {
             server,
             was_stopped,
@@ -105,9 +111,9 @@ fn build_settings(serve: &ServeArgs) -> Result<(Settings, Option<String>), Exit>
         let data = serve.data.clone().unwrap_or_default();
         let origin = cluster_source(serve)?;
         let token_key = choose_token_key(serve, &data, &origin)?;
-        let at = (listen, serve.advertise.as_deref());
         let mut settings =
-            Settings::from_address(at, origin, data, token_key).map_err(Exit::config)?;
+            Settings::from_address(listen, serve.advertise.as_deref(), origin, data, token_key)
+                .map_err(Exit::config)?;
         settings.names.clone_from(&serve.names);
         let is_given = serve.require_keys || serve.no_require_keys;
         settings.set_require_keys(is_given.then_some(serve.require_keys));

@@ -51,12 +51,14 @@ pub(super) struct Background {
 
 impl Background {
     pub(super) fn new(endpoints: &[String], resolver: Dialer) -> Self {
-        let names = endpoints
-            .iter()
-            .filter(|it| it.parse::<SocketAddr>().is_err() && !resolver.uses_proxy_for(it));
+        let names = endpoints.iter().filter(|endpoint| {
+            endpoint.parse::<SocketAddr>().is_err() && !resolver.uses_proxy_for(endpoint)
+        });
         let (sender, results) = mpsc::channel(RESULTS_MAX);
         Self {
-            names: names.map(|it| (it.clone(), Lookups::default())).collect(),
+            names: names
+                .map(|name| (name.clone(), Lookups::default()))
+                .collect(),
             resolver,
             sender,
             results,
@@ -113,7 +115,7 @@ impl Background {
             && let Some(lookups) = self.names.get_mut(name)
         {
             lookups.is_running = false;
-            lookups.has_succeeded |= addresses.as_ref().is_ok_and(|it| !it.is_empty());
+            lookups.has_succeeded |= addresses.as_ref().is_ok_and(|found| !found.is_empty());
             if lookups.has_succeeded {
                 lookups.not_before = clock::now().plus(LOOKUP_INTERVAL_MIN);
             }

@@ -73,7 +73,7 @@ pub(super) struct CredentialFile {
 impl CredentialFile {
     /// `None` if the options name no file. What they have from it serves until it is read.
     pub(super) fn new(options: &Options) -> Option<Self> {
-        let api_key = Some(options.settings.api_key.0.clone()).filter(|it| !it.is_empty());
+        let api_key = Some(options.settings.api_key.0.clone()).filter(|key| !key.is_empty());
         Some(Self {
             source: match (&options.certificate, options.api_key_source) {
                 (Some(certificate), _) => Source::Certificate(certificate.files().clone()),
@@ -136,7 +136,10 @@ impl CredentialFile {
 
     /// Starts a read, unless one runs already.
     fn start_read(&mut self) -> ReadResult {
-        if let Some(running) = self.last_read.as_ref().filter(|it| it.borrow().is_none())
+        if let Some(running) = self
+            .last_read
+            .as_ref()
+            .filter(|result| result.borrow().is_none())
             && running.has_changed().is_ok()
         {
             return running.clone();
@@ -144,8 +147,11 @@ impl CredentialFile {
         let (sender, receiver) = watch::channel(None);
         let source = self.source.clone();
         let is_refused = std::mem::take(&mut self.is_refused);
-        let read =
-            move || sender.send_replace(Some(source.read(is_refused).map_err(|it| it.to_string())));
+        let read = move || {
+            sender.send_replace(Some(
+                source.read(is_refused).map_err(|error| error.to_string()),
+            ))
+        };
         let thread = std::thread::Builder::new().name("api-key-file".to_owned());
         drop(thread.spawn(read)); // a failure closes the channel
         self.last_read.insert(receiver).clone()
@@ -172,7 +178,7 @@ pub(super) async fn wait_until_replaced(file: &mut Option<CredentialFile>) {
         file.next_poll = clock::now().plus(file.poll_delay());
         // A file that is being written may have a part of the key.
         let found = found.filter(
-            |it| !matches!(it, Credential::ApiKey(key) if authority_in_api_key(key).is_none()),
+            |credential| !matches!(credential, Credential::ApiKey(key) if authority_in_api_key(key).is_none()),
         );
         if found.is_some() && found != file.current {
             file.current = found;

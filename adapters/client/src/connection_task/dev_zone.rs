@@ -91,7 +91,9 @@ impl Driver {
         if self.outputs.iter().any(is_answer) {
             fallback.question = None;
         } else if fallback.question.is_some() {
-            let refusals = self.outputs.extract_if(.., |it| is_unknown_zone(it));
+            let refusals = self
+                .outputs
+                .extract_if(.., |output| is_unknown_zone(output));
             fallback.early_refusals.extend(refusals);
         }
         self.dev_zone = Some(fallback);

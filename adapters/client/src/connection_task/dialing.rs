@@ -153,7 +153,7 @@ impl Dialing {
         let native = self
             .native
             .get(address)
-            .filter(|it| *it != address)
+            .filter(|other| *other != address)
             .cloned();
         let address = address.to_owned();
         let Urgency { purpose, timeout } = urgency;
@@ -175,7 +175,7 @@ impl Dialing {
         let advice = self
             .dialer
             .advice_for(error)
-            .map(|it| format!("{error}. {it}"));
+            .map(|advice| format!("{error}. {advice}"));
         let advice = advice.or_else(|| {
             (RouteError::of(error).is_some() || is_other_cluster_error(error))
                 .then(|| error.to_string())
@@ -208,7 +208,10 @@ impl Dialing {
             self.on_connect_error(&io::ErrorKind::TimedOut.into()); // the core's timeout reports nothing
         }
         let connect = self.connect(address, is_learned, urgency);
-        let is_http_port = self.native.get(address).is_some_and(|it| it != address);
+        let is_http_port = self
+            .native
+            .get(address)
+            .is_some_and(|other| other != address);
         match self.dialer.may_be_ingress(address)
             || self.dialer.uses_proxy_for(address)
             || is_http_port && self.dialer.has_tls()

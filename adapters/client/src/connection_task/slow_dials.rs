@@ -31,7 +31,7 @@ impl SlowDials {
     /// An error that has come too late for its attempt.
     pub(super) fn take_error(&self) -> Option<io::Error> {
         match lock(&self.0)
-            .extract_if(.., |_, it| matches!(it, Dial::Finished(Err(_))))
+            .extract_if(.., |_, dial| matches!(dial, Dial::Finished(Err(_))))
             .next()?
         {
             (_, Dial::Finished(dialed)) => dialed.err(),
@@ -64,7 +64,7 @@ impl SlowDials {
             return;
         }
         clock::sleep(KEEP_FOR).await;
-        lock(&self.0).retain(|it, dial| *it != address || matches!(dial, Dial::Running(_)));
+        lock(&self.0).retain(|dialed, dial| *dialed != address || matches!(dial, Dial::Running(_)));
     }
 
     /// Returns whether an attempt was still waiting.

@@ -44,10 +44,10 @@ impl Pick {
         };
         let usable = (0..)
             .zip(locks.iter())
-            .filter(|(_, it)| !found.tainted.contains(&it.key));
+            .filter(|(_, lock)| !found.tainted.contains(&lock.key));
         let usable = Vec::from_iter(usable);
         let chosen = if let Some(last) = last {
-            usable.iter().find(|(_, it)| it.key > last)
+            usable.iter().find(|(_, lock)| lock.key > last)
         } else {
             let random = getrandom::u32().map_err(Error::Random)?;
             usable.get(usize::try_from(random).unwrap_or(0) % usable.len().max(1))
@@ -59,7 +59,7 @@ impl Pick {
 /// A counter in the client would not do, since each job may be a process of its own.
 async fn find_last_granted(client: &Client, locks: &LockSet) -> Result<Option<Key>, Error> {
     let first = &locks.first().key;
-    let last = locks.iter().last().map_or(first, |it| &it.key);
+    let last = locks.iter().last().map_or(first, |lock| &lock.key);
     let pairs = first.as_bytes().iter().zip(last.as_bytes());
     let prefix = Bytes::from_iter(pairs.map_while(|(one, other)| (one == other).then_some(*one)));
     Ok(read_granted_locks(client, prefix)
@@ -75,7 +75,7 @@ pub(super) async fn find_last_granted_in_pool(
     let granted = read_granted_locks(client, Bytes::new()).await?;
     for key in Vec::from_iter(
         granted
-            .filter(|it| checked.insert(it.clone()))
+            .filter(|granted_key| checked.insert(granted_key.clone()))
             .take(LOCKS_CHECKED_MAX),
     ) {
         let search = PoolSearch {
@@ -88,7 +88,7 @@ pub(super) async fn find_last_granted_in_pool(
             .value
             .locks
             .iter()
-            .any(|it| it.key == key)
+            .any(|lock| lock.key == key)
         {
             return Ok(Some(key));
         }
@@ -112,6 +112,6 @@ async fn read_granted_locks(
     let events = client.history(query).await?.value.transitions.into_iter();
     Ok(events
         .rev()
-        .filter(|it| it.what == LockEventKind::Granted)
-        .map(|it| it.key))
+        .filter(|event| event.what == LockEventKind::Granted)
+        .map(|event| event.key))
 }

@@ -5,7 +5,7 @@ use crate::client_handle::Client;
 use crate::error::Error;
 use crate::lock_request::LockRequest;
 use crate::queries::{Seen, seen};
-use tenure_core::base::ids::Version;
+use tenure_core::base::ids::{Slot, Version};
 use tenure_core::base::limits::CLAIM_KEYS_MAX;
 use tenure_core::client::{ClientCall, Failed};
 use tenure_core::node::input::{ClientRequest, Query};
@@ -37,6 +37,48 @@ pub(crate) struct Candidates {
     pub(crate) tainted: Vec<Key>,
     /// For a round robin, if the pool may have more locks than these.
     pub(crate) last_granted: Option<Key>,
+}
+
+impl Candidates {
+    fn new(mut locks: Vec<LockView>, tolerates: &Tags, last_granted: Option<Key>) -> Self {
+        let is_tainted = |lock: &LockView| {
+            let own = lock.card.iter().map(|metadata| &metadata.taints);
+            let of_prefix = lock.tainted_prefix.iter().map(|prefix| &prefix.taints);
+            own.chain(of_prefix)
+                .any(|taints| !tolerates.tolerate(taints.as_bytes()))
+        };
+        // A server before version 0.4 lists the whole pool by name. Tainted locks must not displace others.
+        if locks.len() > CLAIM_KEYS_MAX {
+            locks.sort_by_key(is_tainted);
+        }
+        let tainted = locks.iter().filter(|lock| is_tainted(lock));
+        Self {
+            tainted: tainted.map(|lock| lock.key.clone()).collect(),
+            keys: fitting_keys(locks.into_iter().map(|lock| lock.key)),
+            last_granted,
+        }
+    }
+}
+
+/// Whether a search has found as many locks as a claim can name, so that the pool may have more.
+fn is_full(page: &Page) -> bool {
+    page.locks.len() == CLAIM_KEYS_MAX
+}
+
+fn too_few_locks(labels: &Selector, found: usize, wanted: u8, slot: Slot) -> Error {
+    let text = match found {
+        0 => format!("no lock that you may read has the labels {labels}"),
+        _ => format!("the pool {labels} has only {found} of {wanted} locks"),
+    };
+    Error::Failed(Failed::Rejected(Rejection {
+        code: codes::NOT_FOUND.number,
+        retryable: false,
+        outcome: codes::Outcome::NotApplied,
+        hard: false,
+        text,
+        by: Vec::new(),
+        slot: Some(slot),
+    }))
 }
 
 impl Client {
@@ -72,57 +114,35 @@ impl Client {
         };
         let mut seen = self.search_pool(search.clone()).await?;
         let mut last_granted = None;
-        if pick == Pick::RoundRobin && seen.value.locks.len() == CLAIM_KEYS_MAX {
+        if pick == Pick::RoundRobin && is_full(&seen.value) {
             last_granted = find_last_granted_in_pool(self, &search).await?;
         }
-        if last_granted.is_some() {
-            let next = self
-                .search_pool(PoolSearch {
-                    prefers_first: true,
-                    after: last_granted.clone(),
-                    ..search
-                })
-                .await?;
-            // A server before version 0.4 lists only the rest of the pool.
-            if next.value.locks.len() == CLAIM_KEYS_MAX {
-                seen = next;
-            }
+        if let Some(last) = &last_granted {
+            seen = self.search_pool_after(search, last).await?.unwrap_or(seen);
         }
-        let mut locks = seen.value.locks;
-        let is_tainted = |lock: &LockView| {
-            let own = lock.card.iter().map(|it| &it.taints);
-            let mut all = own.chain(lock.tainted_prefix.iter().map(|it| &it.taints));
-            all.any(|taints| !tolerates.tolerate(taints.as_bytes()))
-        };
-        // A server before version 0.4 has listed the whole pool by name, and tainted locks must come last.
-        if locks.len() > CLAIM_KEYS_MAX {
-            locks.sort_by_key(is_tainted);
+        let candidates = Candidates::new(seen.value.locks, &tolerates, last_granted);
+        match candidates.keys.len() {
+            found if found == 0 || found < count.into() => {
+                Err(too_few_locks(&labels, found, count, seen.slot))
+            }
+            _ => Ok(candidates),
         }
-        let tainted = locks.iter().filter(|it| is_tainted(it));
-        let tainted = Vec::from_iter(tainted.map(|it| it.key.clone()));
-        let keys = fitting_keys(locks.into_iter().map(|it| it.key));
-        let text = match keys.len() {
-            0 => format!("no lock that you may read has the labels {labels}"),
-            found if found < count.into() => {
-                format!("the pool {labels} has only {found} of {count} locks")
-            }
-            _ => {
-                return Ok(Candidates {
-                    keys,
-                    tainted,
-                    last_granted,
-                });
-            }
+    }
+
+    /// The locks that follow `last` in a round robin. `None` if they do not fill a page, since a server before
+    /// version 0.4 does not continue at the start of the pool.
+    async fn search_pool_after(
+        &self,
+        search: PoolSearch,
+        last: &Key,
+    ) -> Result<Option<Seen<Page>>, Error> {
+        let search = PoolSearch {
+            prefers_first: true,
+            after: Some(last.clone()),
+            ..search
         };
-        Err(Error::Failed(Failed::Rejected(Rejection {
-            code: codes::NOT_FOUND.number,
-            retryable: false,
-            outcome: codes::Outcome::NotApplied,
-            hard: false,
-            text,
-            by: Vec::new(),
-            slot: Some(seen.slot),
-        })))
+        let seen = self.search_pool(search).await?;
+        Ok(is_full(&seen.value).then_some(seen))
     }
 
     /// Sets and removes labels or taints by name, and leaves the others.

@@ -44,7 +44,7 @@ impl Options {
     pub fn url_path(url: &str) -> &str {
         let (_, rest) = trim_pasted_value(url).split_once("://").unwrap_or_default();
         let rest = rest.split(['?', '#']).next().unwrap_or(rest);
-        rest.trim_start_matches(|it| it != '/')
+        rest.trim_start_matches(|character| character != '/')
             .trim_end_matches('/')
     }
 

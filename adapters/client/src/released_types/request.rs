@@ -27,10 +27,10 @@ macro_rules! define_request {
             pub(crate) fn into_core(self) -> Core {
                 match self {
                     Self::Acquire(claim) => Core::Acquire(claim.into_core()),
-                    Self::Convert(it) => Core::Convert(it.proof().convert(it.parts.locks, it.wait_ms)),
+                    Self::Convert(convert) => Core::Convert(convert.proof().convert(convert.parts.locks, convert.wait_ms)),
                     Self::Admin(edit) => Core::EditTags { edit },
-                    Self::Explain { ask, is_stale } => Core::Explain { ask: ask.into_core().into(), is_stale },
-                    Self::Elsewhere { zone, ask } => Core::Elsewhere { zone, ask: ask.into_core().into() },
+                    Self::Explain { ask, is_stale } => Core::Explain { body: ask.into_core().into(), is_stale },
+                    Self::Elsewhere { zone, ask } => Core::Elsewhere { zone, body: ask.into_core().into() },
                     $(Self::$name $(($value))? $({ $($field),* })? => Core::$name $(($value))? $({ $($field),* })?,)*
                 }
             }

@@ -28,7 +28,9 @@ impl CertificateFiles {
         let pem = read(&self.certificate)?;
         let certificate = ClientCertificate {
             key: self.key.as_ref().map_or_else(|| Ok(pem.clone()), read)?,
-            authority: self.find_authority(&pem)?.map(|it| it.to_string()),
+            authority: self
+                .find_authority(&pem)?
+                .map(|authority| authority.to_string()),
             pem,
             files: self.clone(),
         };
@@ -46,7 +48,7 @@ impl CertificateFiles {
         let named = read_trusted_authorities(self.authorities.as_deref());
         let named =
             named.map_err(|error| io::Error::new(error.kind(), format!("TENURE_CA: {error}")))?;
-        Ok(named.and_then(|it| AuthorityId::find_in(&it)))
+        Ok(named.and_then(|text| AuthorityId::find_in(&text)))
     }
 }
 

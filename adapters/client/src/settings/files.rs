@@ -59,7 +59,7 @@ impl Sources {
     /// Python, Node.js and Java do, and their jobs could be in another zone.
     fn find_login_without_home(&self) -> Found {
         let file = (self.account_home)().map(|home| home.join(LOGIN_IN_HOME));
-        file.filter(|it| it.exists()).map_or(Found::Nothing, |file| {
+        file.filter(|path| path.exists()).map_or(Found::Nothing, |file| {
             Found::IgnoredLogin(format!(
                 "{} and its zone are ignored, because HOME is not set. Set HOME, or TENURE_ENDPOINTS and TENURE_ZONE",
                 file.display()

@@ -47,28 +47,29 @@ impl Addresses {
 
     /// Whether one of these is on loopback, and `others` lacks it, as with a server for a test.
     pub(super) fn has_loopback_outside(&self, others: &Self) -> bool {
-        self.parsed().any(|it| it.is_loopback() && !others.has(&it))
+        self.parsed()
+            .any(|address| address.is_loopback() && !others.has(&address))
     }
 
     pub(super) fn are_all_loopback(&self) -> bool {
-        self.parsed().all(|it| it.is_loopback())
+        self.parsed().all(|address| address.is_loopback())
     }
 
     /// Whether there are addresses, and `others` has them all.
     pub(super) fn are_all_in(&self, others: &Self) -> bool {
-        !self.is_empty() && self.parsed().all(|it| others.has(&it))
+        !self.is_empty() && self.parsed().all(|address| others.has(&address))
     }
 
     /// Whether `others` has one of these.
     pub(super) fn is_any_in(&self, others: &Self) -> bool {
-        self.parsed().any(|it| others.has(&it))
+        self.parsed().any(|address| others.has(&address))
     }
 
     /// The native addresses, if they are at all the hosts of `others`, and else none.
     pub(super) fn endpoints_at_hosts_of(&self, others: &Self) -> Vec<String> {
         let at_host_of = |other: Address| {
             let is_there = |text: &&String| {
-                Options::parse_endpoint(text).is_ok_and(|it| it.host() == other.host())
+                Options::parse_endpoint(text).is_ok_and(|address| address.host() == other.host())
             };
             self.endpoints.iter().find(is_there).cloned()
         };
@@ -78,13 +79,15 @@ impl Addresses {
 
     /// Whether this is one of the servers, with either of its ports.
     fn has(&self, address: &Address) -> bool {
-        let is_same =
-            |it: Address| it.host() == address.host() && it.port().abs_diff(address.port()) <= 1;
+        let is_same = |known: Address| {
+            known.host() == address.host() && known.port().abs_diff(address.port()) <= 1
+        };
         self.parsed().any(is_same)
     }
 
     fn parsed(&self) -> impl Iterator<Item = Address> {
-        self.all().filter_map(|it| Options::parse_endpoint(it).ok())
+        self.all()
+            .filter_map(|address| Options::parse_endpoint(address).ok())
     }
 }
 
@@ -215,7 +218,7 @@ impl Layer {
         let variable = SETTINGS
             .iter()
             .find(|(known, _)| *known == name)
-            .map_or(name, |(_, it)| it);
+            .map_or(name, |(_, label)| label);
         self.origin.file().map_or_else(
             || variable.to_owned(),
             |file| format!("{}: `{name}`", file.display()),
@@ -226,7 +229,7 @@ impl Layer {
         let parsed = self
             .proxy
             .as_ref()
-            .map(|it| ProxySetting::parse(it, &sources.variables));
+            .map(|text| ProxySetting::parse(text, &sources.variables));
         parsed
             .transpose()
             .map_err(|reason| invalid(self.subject("proxy"), reason))
@@ -312,7 +315,7 @@ fn parse_path(text: &str, folder: &Path) -> Result<Option<PathBuf>, &'static str
     if text.contains("-----BEGIN") {
         return Err("write the name of a file, and not its content");
     }
-    let file = unless_blank(text).map(|it| it.trim_start_matches('@'));
+    let file = unless_blank(text).map(|text| text.trim_start_matches('@'));
     Ok(file.map(|file| in_home(file).unwrap_or_else(|| folder.join(file))))
 }
 

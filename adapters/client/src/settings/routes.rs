@@ -23,7 +23,10 @@ pub(crate) struct RouteSettings {
 
 impl RouteSettings {
     pub(crate) fn to_routes(&self) -> Arc<Routes> {
-        let urls = self.addresses.iter().filter(|it| Options::is_https(it));
+        let urls = self
+            .addresses
+            .iter()
+            .filter(|address| Options::is_https(address));
         let ingresses = urls.filter_map(|url| {
             let ingress = Ingress::new(
                 &Options::parse_endpoint(url).ok()?,
@@ -32,7 +35,10 @@ impl RouteSettings {
             );
             Some(ingress.refusing_http(self.http_refusal.clone()))
         });
-        let proxy = self.proxy.as_ref().and_then(|it| it.to_proxy()?.ok());
+        let proxy = self
+            .proxy
+            .as_ref()
+            .and_then(|setting| setting.to_proxy()?.ok());
         Arc::new(Routes::new(
             ingresses.collect(),
             proxy,

@@ -53,7 +53,8 @@ impl DiskOpener {
     }
 
     fn open_read_only(dir: &Path, lock: DirectoryLock) -> Result<Self, DiskError> {
-        let (files, lock) = (TracedFs::read_only(), Arc::new(lock));
+        let files = TracedFs::read_only();
+        let lock = Arc::new(lock);
         let file = SuperblockFile::open(&dir.join(SUPERBLOCK), files.clone())?;
         // Nothing is sent, so the new boot need not be stored.
         let superblock = file.read(dir, Duration::ZERO)?.confirm_durable();

@@ -32,7 +32,7 @@ fn build_fault_library(folder: &Path) -> PathBuf {
 
 /// Runs the program that appends records and prints the durable ones, and makes a call fail.
 /// Returns the last acknowledged slot and the program's last output.
-fn run(dir: &Path, (variable, which): (&str, &str)) -> (u64, String) {
+fn run(dir: &Path, variable: &str, which: &str) -> (u64, String) {
     let preload = build_fault_library(dir);
     let ran = Command::new("timeout")
         .args(["-s", "KILL", "20", env!("CARGO_BIN_EXE_disk-bench")])
@@ -64,7 +64,7 @@ fn a_group_whose_sync_fails_once_is_never_acknowledged() {
     let dir = TempDir::new().unwrap();
     // A segment is synced once for each MiB of zeros, and at its end. Opening the directory takes
     // two syncs.
-    let (acked, stderr) = run(dir.path(), (SYNC, "100 00000001.seg"));
+    let (acked, stderr) = run(dir.path(), SYNC, "100 00000001.seg");
     assert!(stderr.contains("00000001.seg can't be synced"), "{stderr}");
     assert!((50..100).contains(&acked), "{acked} are acknowledged");
     let found = recovered_slots(dir.path());
@@ -76,7 +76,7 @@ fn a_group_whose_sync_fails_once_is_never_acknowledged() {
 fn a_promise_whose_sync_fails_once_is_never_acknowledged() {
     let dir = TempDir::new().unwrap();
     // Opening the directory takes four syncs, and the promise takes four.
-    let (acked, stderr) = run(dir.path(), (SYNC, "6 superblock"));
+    let (acked, stderr) = run(dir.path(), SYNC, "6 superblock");
     assert!(stderr.contains("superblock can't be synced"), "{stderr}");
     assert_eq!(acked, 0);
     assert_eq!(recovered_slots(dir.path()), []);
@@ -161,7 +161,7 @@ fn spare_is_not_synced() {
 #[test]
 fn room_that_ends_in_the_middle_of_a_segment_leaves_no_hole() {
     let dir = TempDir::new().unwrap();
-    let (acked, stderr) = run(dir.path(), (WRITE, "200 00000002.new"));
+    let (acked, stderr) = run(dir.path(), WRITE, "200 00000002.new");
     assert!(stderr.contains("no space for 2097152 bytes at"), "{stderr}");
     assert!(stderr.contains("00000002.seg"), "{stderr}");
     assert!(acked > 100, "{acked} are acknowledged");

@@ -70,7 +70,9 @@ impl OpenBlock {
             let Some(record) = ahead.next() else {
                 return false;
             };
-            let is_new_entry = self.summary.is_some_and(|it| it.slots.max < record.slot);
+            let is_new_entry = self
+                .summary
+                .is_some_and(|summary| summary.slots.max < record.slot);
             if is_new_entry && self.records.len() >= BLOCK_BYTES {
                 return true;
             }

@@ -33,6 +33,7 @@ impl LockFilter {
 
 /// Derives all positions from the two halves of one hash (Kirsch and Mitzenmacher, 2006).
 fn probed_bits(hash: u64, bytes: usize) -> impl Iterator<Item = usize> {
-    let (first, step) = (hash & 0xffff_ffff, hash >> 32 | 1);
+    let first = hash & 0xffff_ffff;
+    let step = hash >> 32 | 1;
     (0..PROBES).map(move |probe| ((first + probe * step) % (bytes as u64 * 8)) as usize)
 }

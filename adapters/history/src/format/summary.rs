@@ -68,12 +68,14 @@ impl EndedWaits {
 
 impl<T: Copy + Ord> Bounds<T> {
     const fn of(value: T) -> Self {
-        let (min, max) = (value, value);
+        let min = value;
+        let max = value;
         Self { min, max }
     }
 
     fn union(self, other: Self) -> Self {
-        let (min, max) = (self.min.min(other.min), self.max.max(other.max));
+        let min = self.min.min(other.min);
+        let max = self.max.max(other.max);
         Self { min, max }
     }
 }
@@ -112,7 +114,7 @@ impl Summary {
 
     /// Whether a record ends a grant or a closure that had begun by this time.
     pub(crate) fn ends_any_begun_by(&self, time: TimeOfDay) -> bool {
-        self.ended.is_some_and(|it| it.earliest_start <= time)
+        self.ended.is_some_and(|ended| ended.earliest_start <= time)
     }
 
     /// The entries from the first record to the last.

@@ -49,11 +49,13 @@ impl ZoneView {
             if starts.contains(record.time) && filter.matches_claim(record) {
                 let permit =
                     to_rate_permit(record, rate_period, now).filter(|_| !follows_replacement);
-                permit.into_iter().for_each(|it| page.add(it.id(), it));
+                permit
+                    .into_iter()
+                    .for_each(|closure| page.add(closure.id(), closure));
                 follows_replacement = grant_event(record, LockEventKind::Replaced).is_some();
             }
         };
-        self.scan_records(filter.scan_plan(), |it| starts.overlaps(it), add);
+        self.scan_records(filter.scan_plan(), |summary| starts.overlaps(summary), add);
     }
 
     /// Visits at least the records of the closures and refusals of a period.
@@ -66,7 +68,9 @@ impl ZoneView {
             lock: Some(CLOSURE_MARK),
             ..ScanPlan::default()
         };
-        let wants = |it: &Summary| it.times.max >= period.from && it.ends_any_begun_by(period.to);
+        let wants = |summary: &Summary| {
+            summary.times.max >= period.from && summary.ends_any_begun_by(period.to)
+        };
         self.scan_records(plan, wants, visit);
     }
 }

@@ -33,12 +33,12 @@ pub fn estimate_deleted_events(
 ) -> u64 {
     let bytes: u64 = views.iter().map(ZoneView::bytes).sum();
     let excess = bytes.saturating_sub(retention.bytes);
-    let largest = views.iter().max_by_key(|it| it.bytes());
-    let excess = largest.map_or(0, |it| it.round_up_to_segments(excess));
+    let largest = views.iter().max_by_key(|view| view.bytes());
+    let excess = largest.map_or(0, |view| view.round_up_to_segments(excess));
     let mut count_before = |time| -> u64 {
         views
             .iter_mut()
-            .map(|it| it.count_events_before(time))
+            .map(|view| view.count_events_before(time))
             .sum()
     };
     if !retention.keeps_history() {
@@ -87,7 +87,7 @@ impl BlockVisitor for EventSample {
 
     fn visit(&mut self, summary: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
         let records = records.into_iter().flatten();
-        self.events += records.filter(|it| it.time < self.before).count() as u64;
+        self.events += records.filter(|record| record.time < self.before).count() as u64;
         self.record_bytes = self.record_bytes.saturating_add(summary.record_bytes);
         match self.record_bytes < SAMPLE_BYTES {
             true => ControlFlow::Continue(()),

@@ -146,7 +146,7 @@ impl Filter {
     pub(crate) fn matches(&self, record: &HistoryRecord<'_>) -> bool {
         let is_verified = record
             .lock_event()
-            .is_some_and(|it| !it.details.is_operator_unverified);
+            .is_some_and(|event| !event.details.is_operator_unverified);
         let as_of_operator = HistoryRecord {
             user: record.by,
             ..*record
@@ -188,7 +188,7 @@ impl Filter {
     pub(crate) fn locks_closed_by<'a>(&'a self, lock: &'a Key) -> &'a [Key] {
         let covered = self.scope.named_locks_under(&self.claims, lock.as_bytes());
         covered
-            .filter(|it| !it.is_empty())
+            .filter(|locks| !locks.is_empty())
             .unwrap_or(std::slice::from_ref(lock))
     }
 

@@ -70,7 +70,7 @@ impl ZoneView {
             };
             self.scan_records(
                 filter.scan_plan(),
-                |it| period.overlaps(it),
+                |summary| period.overlaps(summary),
                 apply_conversion,
             );
         }

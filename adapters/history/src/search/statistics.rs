@@ -258,14 +258,14 @@ impl BlockVisitor for PeriodShortener {
 }
 
 fn set_gauge(gauge: &mut Option<Gauge>, last: i64) {
-    let max = gauge.map_or(last, |it| it.max.max(last));
+    let max = gauge.map_or(last, |gauge| gauge.max.max(last));
     *gauge = Some(Gauge { max, last });
 }
 
 /// The maximum of a step, with the value that the earlier steps have left in `carried`.
 fn step_maximum(gauge: Option<Gauge>, carried: &mut Option<i64>) -> Option<i64> {
-    let max = gauge.map(|it| it.max).max(*carried);
-    *carried = gauge.map(|it| it.last).or(*carried);
+    let max = gauge.map(|gauge| gauge.max).max(*carried);
+    *carried = gauge.map(|gauge| gauge.last).or(*carried);
     max
 }
 
@@ -327,7 +327,7 @@ impl<'a> Counter<'a> {
     fn count_closures_and_refusals(&mut self, view: &mut ZoneView, live: &LiveClaims) {
         let period = self.totals.period;
         let unrecorded = RecordReader::new(&live.refusals);
-        let next_slot = unrecorded.clone().next().map(|it| it.slot);
+        let next_slot = unrecorded.clone().next().map(|record| record.slot);
         view.scan_closures_and_refusals(period, |record| {
             if let Some(closure) = to_closure_if_selected(record, self.filter, period) {
                 self.overlap.add_closure(&closure);
@@ -410,7 +410,7 @@ impl<'a> Counter<'a> {
         self.totals.waited += u64::from(waited_ms > 0);
         self.waits.add(waited_ms);
         self.step_at(record.time).waits.add(waited_ms);
-        if let Some(first) = event.details.attempt.filter(|it| it.number == 1) {
+        if let Some(first) = event.details.attempt.filter(|attempt| attempt.number == 1) {
             self.item_waits.add(first.item_age_ms);
             self.step_at(record.time).item_waits.add(first.item_age_ms);
         }
@@ -489,7 +489,7 @@ impl<'a> Counter<'a> {
                 failed_waits: step.failed_waits.count(),
                 longest_wait_ms: [&step.waits, &step.failed_waits]
                     .into_iter()
-                    .filter_map(|it| Some(it.percentiles()?.max))
+                    .filter_map(|times| Some(times.percentiles()?.max))
                     .max(),
                 refused: step.refused,
                 done: step.done,

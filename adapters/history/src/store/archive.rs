@@ -148,7 +148,7 @@ impl Store {
         let last = kept
             .tier(&mut self.manifest.log_mut(zone).archive)
             .last_mut();
-        if let Some(last) = last.filter(|it| has_room(it, &summary, retention)) {
+        if let Some(last) = last.filter(|segment| has_room(segment, &summary, retention)) {
             self.files
                 .write_at(&last.file_name(zone), last.bytes, block)?;
             last.bytes += block.len() as u64;

@@ -101,7 +101,8 @@ impl Store {
     }
 
     fn delete_expired(&mut self, now: TimeOfDay) {
-        let (retention, through) = (self.manifest.retention, self.manifest.through);
+        let retention = self.manifest.retention;
+        let through = self.manifest.through;
         let overdue = now.minus(segment_duration(retention));
         let is_overdue = |summary: Summary| summary.times.min < overdue;
         if !retention.keeps_history() {
@@ -109,7 +110,7 @@ impl Store {
         } else if self
             .open
             .values()
-            .any(|it| it.summary().is_some_and(is_overdue))
+            .any(|builder| builder.summary().is_some_and(is_overdue))
         {
             self.write_open_blocks();
         }
@@ -121,8 +122,9 @@ impl Store {
                 false => Some(through).filter(|through| *through != log.start()),
             };
             deleted.extend(end.map(|end| (zone, log.delete_through(end))));
-            let is_expired =
-                |it: &mut Segment| !retention.keeps_history() || it.summary.times.max < oldest_kept;
+            let is_expired = |segment: &mut Segment| {
+                !retention.keeps_history() || segment.summary.times.max < oldest_kept
+            };
             for tier in [&mut log.archive.changes, &mut log.archive.spared] {
                 let expired = Vec::from_iter(tier.extract_if(.., is_expired));
                 deleted.extend((!expired.is_empty()).then_some((zone, expired)));
@@ -138,7 +140,10 @@ impl Store {
 /// The end of the first segments and gaps that are all older than `oldest_kept`. A segment from far in
 /// the future has the time of a wrong clock, and expires with those after it.
 fn last_expired_entry(log: &ZoneLog, oldest_kept: TimeOfDay, now: TimeOfDay) -> Option<LogPoint> {
-    let ends = log.segments().iter().map(|it| it.summary.span().through);
+    let ends = log
+        .segments()
+        .iter()
+        .map(|segment| segment.summary.span().through);
     let kept_times = oldest_kept..=now.plus(CLOCK_ERROR_MAX);
     let first_kept = ends.clone().find(|end| kept_times.contains(&end.time));
     let all = ends.chain(log.gaps().iter().map(|gap| gap.through));

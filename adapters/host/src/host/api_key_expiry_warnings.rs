@@ -34,12 +34,12 @@ impl KeyExpiryWarnings {
         soon: &IntGauge,
     ) {
         let shared = view.machine.shared_config();
-        let mark = Some(shared.version());
-        if now < self.check_at && mark == self.config_version {
+        let config_version = Some(shared.version());
+        if now < self.check_at && config_version == self.config_version {
             return;
         }
         self.check_at = now.plus(CHECK_EVERY);
-        self.config_version = mark;
+        self.config_version = config_version;
         let usage = usage();
         let time_of_day = clock::time_of_day();
         let mut keys = shared.rights().keys_in_use(view.time, time_of_day, |key| {

@@ -58,8 +58,8 @@ impl AuditLog {
         let newest = shared.version().change;
         let last_logged = self.last_logged.replace(newest);
         shared.history().filter(move |past| match last_logged {
-            Some(last_logged) => past.mark.change > last_logged,
-            None => past.mark.change == newest,
+            Some(last_logged) => past.config_version.change > last_logged,
+            None => past.config_version.change == newest,
         })
     }
 
@@ -81,11 +81,11 @@ fn log_audit_line(audited: &AuditRecord) {
     let from = audited.from.map(display);
     let request = (audited.trace != TraceId::default()).then(|| display(audited.trace));
     let (user, verb, lock, zone) = match &audited.finding {
-        AuditReason::Refused(it) | AuditReason::Waived(it) => (
-            Some(&it.user),
-            Some(&it.verb),
-            refused_lock_key(it),
-            Some(&it.zone),
+        AuditReason::Refused(denied) | AuditReason::Waived(denied) => (
+            Some(&denied.user),
+            Some(&denied.verb),
+            refused_lock_key(denied),
+            Some(&denied.zone),
         ),
         AuditReason::Unknown(_, user) => (user.as_ref(), None, None, None),
         AuditReason::Allowed {
@@ -95,7 +95,8 @@ fn log_audit_line(audited: &AuditRecord) {
             zone,
         } => (Some(user), Some(verb), lock.as_ref(), Some(zone)),
     };
-    let (verb, lock) = (verb.map(|verb| verb.name()), lock.map(Key::to_string));
+    let verb = verb.map(|verb| verb.name());
+    let lock = lock.map(Key::to_string);
     let message = match &audited.finding {
         AuditReason::Refused(forbidden) => format!("refused: {forbidden}"),
         AuditReason::Waived(forbidden) if forbidden.user == "anonymous" => {
@@ -128,8 +129,11 @@ fn log_user_change(shared: &SharedConfig, past: &AppliedChange) {
             return "save backups".to_owned();
         }
         let zone = right.zone.map(|zone| shared.zones().get(&zone));
-        let zone = zone.map_or("all zones", |it| it.map_or("a removed zone", |it| &it.name));
-        let (verb, locks) = (right.verb.name(), format_pattern(&right.locks));
+        let zone = zone.map_or("all zones", |found| {
+            found.map_or("a removed zone", |zone| &zone.name)
+        });
+        let verb = right.verb.name();
+        let locks = format_pattern(&right.locks);
         format!("{verb} {locks} in {zone}")
     };
     let message = match &past.change {

@@ -16,9 +16,9 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     pub(super) fn on_config_changed(&mut self, config: Config) {
         let shared = config.shared();
         self.callers.metrics.zones.update_zone_series(shared);
-        let mark = shared.version();
+        let config_version = shared.version();
         let by = shared.history().next_back().map_or("", |past| &past.by);
-        tracing::info!(%mark, by, "the shared configuration changed");
+        tracing::info!(%config_version, by, "the shared configuration changed");
         self.audit.log_changes(shared);
         if let Some(publisher) = &self.publisher {
             publisher.publish(config);

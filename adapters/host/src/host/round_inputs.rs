@@ -172,9 +172,10 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
                     authorities,
                 });
             }
-            CallerEvent::CountOlder(than, reply_to) => self
-                .age_queries
-                .push((than.map(OldTokenCount::new), reply_to)),
+            CallerEvent::CountOlder(than, reply_to) => self.age_queries.push((
+                than.map(|(slot, stamp)| OldTokenCount::new(slot, stamp)),
+                reply_to,
+            )),
         }
     }
 

@@ -14,7 +14,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// and the end of the snapshot reports the failure.
     pub(super) fn queue_chunk_write(
         &mut self,
-        (slot, index): (Slot, u32),
+        slot: Slot,
+        index: u32,
         bytes: Bytes,
         received: Option<SnapshotRestorePlan>,
     ) {

@@ -92,7 +92,7 @@ fn a_renewal_and_another_zone_overtake_a_flood_that_keeps_its_order() {
         let quiet = [
             Request { zone, ..request() },
             Request {
-                ask: renewal,
+                body: renewal,
                 ..request()
             },
         ];
@@ -129,7 +129,7 @@ fn a_flood_that_is_refused_leaves_room_for_a_renewal_and_another_zone() {
         let renewal = ClientRequest::KeepAlive { session };
         assert!(is_taken(Request { zone, ..request() }));
         assert!(is_taken(Request {
-            ask: renewal,
+            body: renewal,
             ..request()
         }));
         rounds(&mut host);
@@ -211,7 +211,7 @@ fn the_requests_of_a_closed_connection_end_in_several_rounds() {
 
 fn list() -> Request {
     Request {
-        ask: ClientRequest::Read(Query::List(Listing::default())),
+        body: ClientRequest::Read(Query::List(Listing::default())),
         ..request()
     }
 }
@@ -223,7 +223,7 @@ fn watch() -> Request {
         limit: 1,
     });
     Request {
-        ask: ClientRequest::Watch(Watch { what, wait_ms: 1 }),
+        body: ClientRequest::Watch(Watch { what, wait_ms: 1 }),
         ..request()
     }
 }

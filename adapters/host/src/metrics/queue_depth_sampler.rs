@@ -108,7 +108,7 @@ impl Sample {
     fn from_view(view: &NodeView<'_>) -> Self {
         let name = |zone: ZoneId| {
             let zone = view.machine.shared_config().zones().get(&zone);
-            zone.map_or_else(String::new, |it| it.name.clone())
+            zone.map_or_else(String::new, |zone| zone.name.clone())
         };
         let locks = view.machine.most_contended(contention::SHOWN).into_iter();
         let queues = view.machine.largest_queues(work_queues::SHOWN, view.time);

@@ -307,7 +307,7 @@ fn a_snapshot_of_a_peer_is_read_back_beside_the_loop() {
             id: id(),
             limits: Limits::default(),
             seed: Seed::new(1),
-            form: StateScope::Full,
+            scope: StateScope::Full,
         });
         let first = Output::SnapshotChunk {
             slot,

@@ -58,7 +58,8 @@ impl HostKind {
         let is_host_of = |address: &String| {
             Address::meant(address).is_ok_and(|known| known.host().eq_ignore_ascii_case(host))
         };
-        let (config, names) = (state.config.current(), state.operator_certs.host_names());
+        let config = state.config.current();
+        let names = state.operator_certs.host_names();
         let mut members = config.shared().members().iter();
         if is_address
             || host.eq_ignore_ascii_case("localhost")

@@ -228,7 +228,8 @@ impl ApiOperation {
     /// The status codes of its errors, each with the error codes.
     pub(crate) fn error_codes_by_status(&self) -> BTreeMap<u16, Vec<&'static str>> {
         let has = |name| self.accepted_headers().any(|header| header == name);
-        let (is_change, has_fields) = (self.method != "GET", self.is_reading_fields());
+        let is_change = self.method != "GET";
+        let has_fields = self.is_reading_fields();
         let is_of_zone = is_zone_scoped(self.path);
         let changes_config = has("If-Match") && !is_of_zone;
         let sets: [(bool, &[Code]); 14] = [
@@ -305,7 +306,7 @@ impl ApiOperation {
         let fields: Map<String, Value> = self.documented_fields().map(field).collect();
         let needed: Vec<&str> = self
             .documented_fields()
-            .filter(|it| self.required.contains(it))
+            .filter(|field| self.required.contains(field))
             .collect();
         let mut schema =
             json!({"type": "object", "properties": fields, "additionalProperties": false});

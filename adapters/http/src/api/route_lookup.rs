@@ -14,7 +14,7 @@ static TABLE: LazyLock<BTreeMap<&[u8], Vec<Route>>> = LazyLock::new(|| {
     let mut table = BTreeMap::<_, Vec<Route>>::new();
     for operation in OPERATIONS {
         let routes = table.entry(resource_segment(operation.path)).or_default();
-        match routes.iter_mut().find(|it| it.path == operation.path) {
+        match routes.iter_mut().find(|route| route.path == operation.path) {
             Some(route) => route.operations.push(operation),
             None => routes.push(Route::new(operation)),
         }
@@ -66,11 +66,15 @@ pub(crate) fn find_operation(
         .map_or(&[][..], Vec::as_slice);
     let found = routes
         .iter()
-        .find_map(|it| Some((it, it.extract_path_name(path)?)));
+        .find_map(|route| Some((route, route.extract_path_name(path)?)));
     let Some((route, name)) = found else {
         return Ok(None);
     };
-    match route.operations.iter().find(|it| it.method == method) {
+    match route
+        .operations
+        .iter()
+        .find(|operation| operation.method == method)
+    {
         Some(operation) => {
             let start = route.prefix.len();
             Ok(Some((operation, start..start + name.len())))
@@ -127,7 +131,7 @@ impl Route {
     fn unknown_verb_error(&self, routes: &[Self]) -> Option<Problem> {
         let rests = routes
             .iter()
-            .filter_map(|it| it.path.strip_prefix(self.path));
+            .filter_map(|route| route.path.strip_prefix(self.path));
         let verbs: Vec<&str> = rests.filter(|rest| rest.starts_with(':')).collect();
         Some(Problem::not_found(match verbs.split_last()? {
             (only, []) => format!("the only action here is {only}"),
@@ -144,7 +148,11 @@ impl Route {
 
     fn method_not_allowed(&self) -> Problem {
         let with_head = |method| if method == "GET" { "GET, HEAD" } else { method };
-        let methods = Vec::from_iter(self.operations.iter().map(|it| with_head(it.method)));
+        let methods = Vec::from_iter(
+            self.operations
+                .iter()
+                .map(|operation| with_head(operation.method)),
+        );
         Problem::method_not_allowed(&methods.join(", "))
     }
 }

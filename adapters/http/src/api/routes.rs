@@ -119,7 +119,7 @@ operations! {
             codes::CANCELLED, codes::ENTERED, codes::CONVERTING, codes::REVOKED, codes::UPGRADE_DEADLOCK,
             codes::DEADLOCK, codes::SEARCH_LIMIT, codes::HAS_CAPACITY, codes::NO_PERMITS, codes::ZONE_CLOSED,
             codes::QUOTA, codes::OVER];
-    DELETE "/v1/locks/{lock}" releaseLock, locks::release => Json(schema_for::<ReleasedBody>),
+    DELETE "/v1/locks/{lock}" releaseLock, locks::release::release => Json(schema_for::<ReleasedBody>),
         "Release a lock",
         "Releases the grant with this `Lock-Token` or `owner`. If the grant has already ended, the request succeeds, and `already` is true.\n\n\
         If you may retry a release by `owner`, send an `Idempotency-Key`, or the fencing token as `If-Match`. Otherwise a delayed copy of the request could release the owner's next grant.",

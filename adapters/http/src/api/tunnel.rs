@@ -21,7 +21,7 @@ use tungstenite::handshake::server::create_response_with_body;
 
 fn is_tunnel_on(state: &AppState) -> bool {
     let known = state.was_founded_with_tunnel.get();
-    known.is_some_and(|it| state.config.current().shared().allows_tunnel(*it))
+    known.is_some_and(|known| state.config.current().shared().allows_tunnel(*known))
 }
 
 fn not_ready() -> Problem {

@@ -100,8 +100,12 @@ impl GroupNetwork {
     fn take_idle_connection(&self, http: &str) -> Option<Connection> {
         let now = clock::now();
         let mut idle = lock(&self.idle);
-        idle.retain(|it| !it.sender.is_closed() && now.since(it.last_used) < IDLE_TIMEOUT);
-        let index = idle.iter().rposition(|it| it.http == http)?;
+        idle.retain(|connection| {
+            !connection.sender.is_closed() && now.since(connection.last_used) < IDLE_TIMEOUT
+        });
+        let index = idle
+            .iter()
+            .rposition(|connection| connection.http == http)?;
         Some(idle.remove(index))
     }
 
@@ -148,7 +152,7 @@ impl GroupNetwork {
         let stream = self.dialer.dial(http, CONNECT_TIMEOUT).await?;
         let answer = Download::start_on_stream(stream, request).await?;
         let cluster = answer.0.headers().get("tenure-group");
-        Ok(cluster.and_then(|it| ClusterId::from_hex(it.to_str().ok()?)))
+        Ok(cluster.and_then(|value| ClusterId::from_hex(value.to_str().ok()?)))
     }
 }
 

@@ -43,7 +43,8 @@ impl PersistentClient {
             let mut message = attempt.build_below_prefix(&open.host, &open.prefix)?;
             message.headers_mut().remove(CONNECTION);
             let answer = Download::start_with(&mut open.sender, message).await?;
-            let (status, document) = (answer.status(), answer.read_json().await?);
+            let status = answer.status();
+            let document = answer.read_json().await?;
             match document["sent_after"].as_u64() {
                 Some(present) if present > index => index = present,
                 _ => return Ok((status, document)),

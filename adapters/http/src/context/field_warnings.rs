@@ -47,7 +47,8 @@ async fn add_to_response_body(response: Response, warnings: Vec<String>) -> Resp
 
 fn merge_into_json(json: &[u8], more: Vec<String>) -> serde_json::Result<Vec<u8>> {
     let JsonMembers(members) = serde_json::from_slice(json)?;
-    let (mut merged, mut warnings) = (Vec::new(), Vec::<String>::new());
+    let mut merged = Vec::new();
+    let mut warnings = Vec::<String>::new();
     let mut serializer = serde_json::Serializer::new(&mut merged);
     let mut object = serializer.serialize_map(None)?;
     for (name, value) in members {

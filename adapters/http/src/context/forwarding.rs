@@ -86,7 +86,7 @@ pub(crate) fn is_home_scoped(path: &str) -> bool {
             "/v1/groups/",
         ]
         .iter()
-        .any(|it| path.starts_with(it))
+        .any(|prefix| path.starts_with(prefix))
 }
 
 /// The other group that must answer a request, if there is one. The path has no zone any more.
@@ -101,9 +101,11 @@ pub(crate) fn other_group_for(
         None if is_zone_scoped(path) => Some(directory.owner_of(ZoneId::new(0))),
         // The source of a move ends its pause also without home.
         None if path.starts_with("/v1/groups/") && path.ends_with(":cancel-move") => {
-            let begun = directory.running_move().filter(|it| it.has_begun());
-            let own = begun.filter(|it| it.source() == directory.own_group());
-            Some(own.map_or(ServerGroupId::HOME, |it| it.source()))
+            let begun = directory
+                .running_move()
+                .filter(|zone_move| zone_move.has_begun());
+            let own = begun.filter(|zone_move| zone_move.source() == directory.own_group());
+            Some(own.map_or(ServerGroupId::HOME, |zone_move| zone_move.source()))
         }
         None if is_home_scoped(path) => Some(ServerGroupId::HOME),
         None => return Ok(None),
@@ -146,8 +148,8 @@ pub(crate) fn add_owner_header(
     owner: ServerGroupId,
 ) {
     let servers = shared.directory().servers_of(owner).iter();
-    let servers = servers.filter(|it| it.is_advertised());
-    let addresses = Vec::from_iter(servers.map(|it| it.http.as_str())).join(", ");
+    let servers = servers.filter(|server| server.is_advertised());
+    let addresses = Vec::from_iter(servers.map(|server| server.http.as_str())).join(", ");
     let is_refused = [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&response.status());
     let addresses = HeaderValue::try_from(addresses).ok();
     let is_from_owner = response.headers().contains_key(GROUP);
@@ -213,7 +215,7 @@ impl Context {
         let answered = upstream.send(request).await;
         if !answered
             .as_ref()
-            .is_ok_and(|it| !it.status().is_server_error())
+            .is_ok_and(|answer| !answer.status().is_server_error())
         {
             upstreams.forget(group);
         }
@@ -250,7 +252,7 @@ impl Context {
         headers
             .entry(TRACEPARENT)
             .or_insert(trace.expect("digits are a header"));
-        let path = uri.path_and_query().map_or("/", |it| it.as_str());
+        let path = uri.path_and_query().map_or("/", |path| path.as_str());
         let mut request = Request::new(Body::from(body));
         *request.uri_mut() = format!("http://localhost{path}")
             .parse()

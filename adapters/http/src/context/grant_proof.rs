@@ -15,7 +15,10 @@ impl Context {
     ) -> Result<Proof, Problem> {
         let detail = "send the `token` of the grant in this header";
         let token = token.ok_or_else(|| Problem::missing_field("Lock-Token", detail))?;
-        if self.if_match_fence()?.is_some_and(|it| it != token.fence) {
+        if self
+            .if_match_fence()?
+            .is_some_and(|expected| expected != token.fence)
+        {
             return Err(Problem::fence_mismatch("If-Match"));
         }
         let bound = token.key.map(|key| {

@@ -50,7 +50,7 @@ impl<'a> ItemListKey<'a> {
 
     /// Refuses the key if it belongs to another request.
     pub(crate) async fn bind(&self, query: &ItemQuery) -> Result<(), Problem> {
-        let state = query.state.map_or(0, |it| it as u8 + 1);
+        let state = query.state.map_or(0, |state| state as u8 + 1);
         let selector = query.paging.selector.as_ref().map(ToString::to_string);
         let fields = format!(
             "{state} {} {}",

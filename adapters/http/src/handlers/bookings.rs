@@ -24,7 +24,7 @@ documents! {
         cancelled: bool = ticket.is_some(),
         /// The booking had begun.
         released: bool = fence.is_some(),
-        ticket?: Option<String> = ticket.map(|it| it.to_string()),
+        ticket?: Option<String> = ticket.map(|ticket| ticket.to_string()),
         fence?: Option<u64> = fence.map(Fence::get),
         /// Warnings about the request.
         warnings?: Vec<&'static str> = Vec::from_iter((ticket.is_none() && fence.is_none()).then_some(NO_BOOKING)),

@@ -104,8 +104,8 @@ documents! {
         id: u32 = id.get(),
         name: Cow<'a, str> = Cow::from(&*zone.name),
         /// The group that serves it, if there are several. Only that one counts what is `used`.
-        group?: Option<String> = Some(shared.directory()).filter(|it| !it.is_empty())
-            .map(|it| it.name_of(it.owner_of(id)).to_owned()),
+        group?: Option<String> = Some(shared.directory()).filter(|directory| !directory.is_empty())
+            .map(|directory| directory.name_of(directory.owner_of(id)).to_owned()),
         #[serde(flatten)]
         quota: QuotaBody = QuotaBody::of(zone.quota),
         state?: Option<Cow<'static, str>> =
@@ -155,8 +155,8 @@ documents! {
 
     /// A change in the history.
     struct PastBody<'a> of(shared: &'a SharedConfig, past: &'a AppliedChange, now: ClusterTime) {
-        change: u64 = past.mark.change.get(),
-        hash: String = format_config_hash(past.mark),
+        change: u64 = past.config_version.change.get(),
+        hash: String = format_config_hash(past.config_version),
         age_ms: u64 = millis(now.since(past.stamp)),
         by: &'a str = &past.by,
         what: ChangeBody<'a> = ChangeBody::from_change(shared, &past.change),

@@ -43,7 +43,7 @@ documents! {
         fence?: Option<u64> = fence_if_granted(event.claim),
         ticket?: Option<String> = ticket_if_waiting(event.claim),
         lock_delay_ms?: Option<u64> = (event.delay_ms > 0).then_some(event.delay_ms),
-        by?: Option<&'a str> = event.cause.as_ref().map(|it| &*it.by).filter(|by| !by.is_empty()),
+        by?: Option<&'a str> = event.cause.as_ref().map(|cause| &*cause.by).filter(|by| !by.is_empty()),
         reason?: Option<&'a str> = event.cause.as_ref().map(|cause| &*cause.reason),
         /// The position of the event, which can be used as `since`.
         at: String = event.moment.to_string(),

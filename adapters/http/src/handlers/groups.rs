@@ -37,7 +37,7 @@ documents! {
     /// The groups, as the answering one knows them.
     struct GroupsBody<'a> of(shared: &'a SharedConfig, state: &AppState) {
         groups: Vec<GroupBody<'a>> = GroupBody::list(shared, state),
-        last_move?: Option<MoveBody<'a>> = shared.directory().last_move().map(|it| MoveBody::of(shared, it)),
+        last_move?: Option<MoveBody<'a>> = shared.directory().last_move().map(|zone_move| MoveBody::of(shared, zone_move)),
     }
 
     /// The latest move of zones.
@@ -75,11 +75,11 @@ documents! {
         /// Its servers that take clients.
         servers: Vec<GroupServerBody> = servers.iter().map(GroupServerBody::of).collect(),
         /// The age of the oldest change of `home` that it lacks, or the time for which their link has been broken. A server of `home` knows this of all groups, and another server of its own.
-        lag_ms?: Option<u64> = lag.as_ref().map(|it| millis(it.age)),
+        lag_ms?: Option<u64> = lag.as_ref().map(|lag| millis(lag.age)),
         /// Whether that is longer than a working connection needs.
         lags?: bool = lag.as_ref().is_some_and(GroupLag::is_excessive),
         /// Why the last call between `home` and the group has failed.
-        link_error?: Option<String> = lag.and_then(|it| it.error),
+        link_error?: Option<String> = lag.and_then(|lag| lag.error),
     }
 
     /// A server of a group.
@@ -96,10 +96,11 @@ impl<'a> GroupBody<'a> {
     fn list(shared: &'a SharedConfig, state: &AppState) -> Vec<Self> {
         let directory = shared.directory();
         let own = directory.own_group();
-        let lag = |id| state.with_state(|it| it.lag_of(id, clock::now()));
+        let lag = |id| state.with_state(|groups| groups.lag_of(id, clock::now()));
         let others = directory.groups().iter().filter(|(id, _)| **id != own);
-        let mut groups =
-            Vec::from_iter(others.map(|(id, it)| Self::of(shared, *id, it.servers(), lag(*id))));
+        let mut groups = Vec::from_iter(
+            others.map(|(id, group)| Self::of(shared, *id, group.servers(), lag(*id))),
+        );
         groups.push(Self::of(
             shared,
             own,
@@ -160,10 +161,8 @@ pub(crate) async fn set_address(
     context: Context,
     fields: Box<GroupAddressParams>,
 ) -> HandlerResult {
-    let (name, detail) = (
-        context.path_name()?,
-        "the address of one of its servers is required",
-    );
+    let name = context.path_name()?;
+    let detail = "the address of one of its servers is required";
     let http = fields
         .http
         .ok_or_else(|| Problem::missing_field("http", detail))?;
@@ -229,7 +228,7 @@ pub(crate) async fn cancel_move(context: Context, fields: Box<ChangeParams>) -> 
     let running = shared
         .directory()
         .running_move()
-        .filter(|it| it.plan().target == target);
+        .filter(|zone_move| zone_move.plan().target == target);
     let none = || {
         Problem::new(
             codes::CONFIG_UNFIT,
@@ -291,9 +290,14 @@ impl Context {
             let Some(id) = directory.invited_group(&secret_hash) else {
                 return Ok(None);
             };
-            let (group, stage) = (&directory.groups()[&id], directory.stage_of(id));
-            let has_invite_expired = group.invite().is_none_or(|it| it.until <= now);
-            if let Some(known) = group.servers().iter().find(|it| it.peer == member.peer) {
+            let group = &directory.groups()[&id];
+            let stage = directory.stage_of(id);
+            let has_invite_expired = group.invite().is_none_or(|invite| invite.until <= now);
+            if let Some(known) = group
+                .servers()
+                .iter()
+                .find(|server| server.peer == member.peer)
+            {
                 let invalid = |error| Problem::bad_value("peer", format!("{error}"));
                 return Ok(Some(Founder {
                     genesis: shared.group_genesis(id).map_err(invalid)?,
@@ -308,7 +312,8 @@ impl Context {
                 return Err(Problem::invitation_expired());
             }
             if stage != GroupStage::Invited {
-                let (name, count) = (group.name(), group.servers().len());
+                let name = group.name();
+                let count = group.servers().len();
                 let detail = format!(
                     "group {name} has its {count} servers: add more with `tenure member invite` at one of them, when it has started"
                 );

@@ -97,7 +97,7 @@ impl Context {
         let claim = ClientRequest::Acquire(Acquire::of(parts, Lifetime::Static));
         let context = self.for_internal_query();
         let refused = context.query_node(ClientRequest::Explain {
-            ask: Box::new(claim),
+            body: Box::new(claim),
             is_stale: true,
         });
         let problem = refused.await.err()?;

@@ -54,7 +54,7 @@ impl RequestFields for LimitOrWillowRule {
             "Name" => Some(
                 value
                     .require_text("Name")
-                    .map(|it| self.name = Some(it.into())),
+                    .map(|text| self.name = Some(text.into())),
             ),
             // Willow's own description has the second spelling.
             "Selection" | "Seletion" => {
@@ -105,7 +105,8 @@ documents! {
 
 /// Lists the limits, or those that apply to the pairs of a claim.
 pub(crate) async fn list(context: Context, fields: Box<LimitsParams>) -> HandlerResult {
-    let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
+    let is_stale = fields.stale.unwrap_or_default();
+    let cursors = context.cursors();
     let is_of_claim = fields.pairs.is_some();
     let is_chosen = fields.row_selector.is_some() || fields.row_sort.is_some();
     let is_paged = fields.cursor.is_some() || fields.limit.is_some();

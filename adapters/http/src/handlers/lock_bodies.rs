@@ -342,7 +342,7 @@ pub(crate) fn ticket_response(
 pub(crate) fn lock_state_response(view: &LockView, names: &[WaiterNames], slot: Slot) -> Response {
     let mut body = LockBody::of(view);
     for (row, waiter) in body.waiters.iter_mut().zip(&view.waiters) {
-        if let Some(names) = names.iter().find(|it| it.ticket == waiter.ticket) {
+        if let Some(names) = names.iter().find(|names| names.ticket == waiter.ticket) {
             row.user = utf8_lossy(&names.user);
             row.owner = utf8_lossy(&names.owner);
             row.claim_position = names.position;

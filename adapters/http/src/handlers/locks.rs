@@ -34,12 +34,12 @@ pub(crate) mod force_unlock;
 pub(crate) mod gate;
 pub(crate) mod metadata;
 pub(crate) mod owner;
+pub(crate) mod release;
 pub(crate) mod transfer;
 pub(crate) mod update;
 pub(crate) mod verify;
 
 requests! {
-    ReleaseParams { token, signature, session, seq, done_through, all_entries, owner, strict, at_least }
     LocksParams { prefix, selector, reserved, condition, tolerates, search, holding_owner, holding_user, sort, limit, cursor, stale }
 }
 
@@ -52,8 +52,8 @@ impl LocksParams {
     }
 }
 
-pub(crate) async fn acquire(context: Context, on_one: Box<SingleLockClaim>) -> HandlerResult {
-    let mut claim = on_one.0;
+pub(crate) async fn acquire(context: Context, fields: Box<SingleLockClaim>) -> HandlerResult {
+    let mut claim = fields.0;
     let locks = claim.locks_with_limits(Some(context.lock_key()))?;
     acquire_lock_set(context, locks.into(), claim).await
 }
@@ -90,25 +90,25 @@ async fn submit_claim(
     locks: any_of::Candidates,
     claim: Box<ClaimParams>,
 ) -> HandlerResult {
-    let key = claim.public_key;
-    let client = claim.retry_identity(context).await?;
-    let is_retryable = client != RetryIdentity::None;
+    let public_key = claim.public_key;
+    let retry = claim.retry_identity(context).await?;
+    let is_retryable = retry != RetryIdentity::None;
     let is_async = claim.r#async.unwrap_or_default();
     if is_async && !is_retryable {
         let detail = "`async` needs a key: the same request with it gets the final answer";
         return Err(Problem::missing_field("Idempotency-Key", detail));
     }
-    let ask_again = claim.ask_again_interval(client)?;
+    let ask_again = claim.ask_again_interval(retry)?;
     let is_connected = matches!(claim.ttl, Some(TtlParam::Connected));
     let heartbeat = Heartbeat::choose(claim.deadlines, is_connected)?;
-    let limited = claim.limits.clone();
+    let limit_pairs = claim.limits.clone();
     let acquire = claim.into_acquire(locks, context)?;
     let detail = "a lock with ttl=connection can't have a key, a session or `async`";
-    let is_bound = is_async || key.is_some() || is_retryable;
-    reject_field_if(is_connected && is_bound, "ttl", detail)?;
-    let warnings = match limited {
+    let has_conflict = is_async || public_key.is_some() || is_retryable;
+    reject_field_if(is_connected && has_conflict, "ttl", detail)?;
+    let warnings = match limit_pairs {
         Some(pairs) if context.is_dry_run() => {
-            return Box::pin(limits::explain_claim(context, client, acquire, pairs)).await;
+            return Box::pin(limits::explain_claim(context, retry, acquire, pairs)).await;
         }
         Some(pairs) => Box::pin(limits::unmatched_limit_warnings(context, pairs)).await,
         None => Vec::new(),
@@ -121,11 +121,11 @@ async fn submit_claim(
     }
     let waits = acquire.wait_ms > 0 && !is_async;
     let options = WaitOptions {
-        client,
+        client: retry,
         timeout: waits.then(|| context.wait_timeout(acquire.wait_ms, &acquire.parts)),
         ask_again,
         // Only the node checks a signature, so it must see each attempt that has one.
-        content: (waits && ask_again.is_some() && key.is_none())
+        content: (waits && ask_again.is_some() && public_key.is_none())
             .then(|| ClaimContent::new(&acquire)),
         warnings,
         has_owner: acquire.owner.is_some(),
@@ -133,68 +133,10 @@ async fn submit_claim(
     if let Some(waiting) = context.resume_wait(&options) {
         return context.await_ticket(waiting, options).await;
     }
-    let mut call = context.start_node_call(client, ClientRequest::Acquire(acquire))?;
-    call.key = key;
+    let mut call = context.start_node_call(retry, ClientRequest::Acquire(acquire))?;
+    call.key = public_key;
     let first = context.await_first_answer(&mut call).await?;
     context.await_claim(call, first, options).await
-}
-
-pub(crate) async fn release(context: Context, mut fields: Box<ReleaseParams>) -> HandlerResult {
-    let is_strict = fields.strict.unwrap_or_default();
-    reject_field_if(
-        is_strict && fields.owner.is_none(),
-        "strict",
-        "it needs `owner`",
-    )?;
-    let mut strict_identity = None;
-    let proof = match fields.owner.take() {
-        None => context.grant_proof(fields.token, fields.signature, fields.session)?,
-        Some(owner) => {
-            let action = format!("release {owner}");
-            let found = Box::pin(context.find_owned_grant(owner, fields.token)).await?;
-            let client = context
-                .retry_identity(fields.session, fields.seq, fields.done_through)
-                .await?;
-            let marker = context.request_marker(client, &action);
-            match found {
-                _ if is_strict => {
-                    match Box::pin(owner::check_strictly(&context, found, marker)).await? {
-                        ControlFlow::Break(response) => return Ok(response),
-                        ControlFlow::Continue(proof) => {
-                            strict_identity = Some(marker.identity());
-                            proof
-                        }
-                    }
-                }
-                OwnedGrant::Held(proof) => match Box::pin(context.find_done_copy(marker)).await? {
-                    None => proof,
-                    Some(slot) => return Ok(owner::ignore_late_release(&context, slot)),
-                },
-                OwnedGrant::NotHeld(slot) => {
-                    return Box::pin(owner::nothing_to_release(&context, marker, slot)).await;
-                }
-            }
-        }
-    };
-    let all = fields.all_entries.unwrap_or_default();
-    let mut warnings = Vec::new();
-    let request = match fields.at_least.map(ParsedDuration::as_ms) {
-        Some(at_least_ms) => {
-            warnings.extend(Box::pin(min_hold_warning(&context, proof.fence, at_least_ms)).await);
-            ClientRequest::ReleaseAtLeast { proof, at_least_ms }
-        }
-        None => ClientRequest::Release { proof, all },
-    };
-    let client = context
-        .retry_identity(fields.session, fields.seq, fields.done_through)
-        .await?;
-    let client = strict_identity.unwrap_or(client);
-    let decided = context.submit_change(client, request).await?;
-    if is_strict && let (Answer::Released { already: true, .. }, slot) = decided {
-        return owner::not_held(&context, slot);
-    }
-    respond!(decided, Answer::Released { fence, already, entered } =>
-        ReleasedBody::of(&context.lock_key(), fence, already, entered).with_warnings(warnings))
 }
 
 pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResult {
@@ -238,14 +180,14 @@ pub(super) fn read_listing(context: &Context, fields: LocksParams) -> Result<Lis
 
 pub(crate) async fn list(context: Context, mut fields: Box<LocksParams>) -> HandlerResult {
     let is_stale = fields.stale.unwrap_or_default();
-    let words = fields.search.take();
+    let search = fields.search.take();
     let held_by = fields.held_by();
     let listing = read_listing(&context, *fields)?;
     let order = listing.order.clone();
     let cursors = context.cursors();
-    let query = match words {
-        Some(words) => Query::Search(Box::new(
-            LockSearch::new(listing, &words).with_holder(held_by),
+    let query = match search {
+        Some(text) => Query::Search(Box::new(
+            LockSearch::new(listing, &text).with_holder(held_by),
         )),
         None => Query::list_held_by(listing, held_by),
     };

@@ -45,18 +45,18 @@ pub(super) const INVITE_MS: u64 = 3_600_000;
 
 documents! {
     /// A new member.
-    struct NewBody of(mark: ConfigVersion, node: NodeId, already: bool) {
-        change: u64 = mark.change.get(),
-        hash: String = format_config_hash(mark),
+    struct NewBody of(config_version: ConfigVersion, node: NodeId, already: bool) {
+        change: u64 = config_version.change.get(),
+        hash: String = format_config_hash(config_version),
         id: u64 = node.get(),
         /// An earlier request had added the member.
         already?: bool,
     }
 
     /// An invitation.
-    struct InvitedBody of(mark: ConfigVersion, secret: String) {
-        change: u64 = mark.change.get(),
-        hash: String = format_config_hash(mark),
+    struct InvitedBody of(config_version: ConfigVersion, secret: String) {
+        change: u64 = config_version.change.get(),
+        hash: String = format_config_hash(config_version),
         /// The secret with which one server may join, once.
         secret: String,
     }
@@ -148,12 +148,13 @@ pub(crate) async fn change_addresses(
 /// These are no errors, because two servers swap their addresses in two changes.
 fn used_address_warnings(shared: &SharedConfig, changed: &Member) -> Vec<String> {
     let others = shared.members().iter();
-    let others = others.filter(|it| it.node != changed.node && it.next != Some(PlannedRole::Leave));
+    let others =
+        others.filter(|other| other.node != changed.node && other.next != Some(PlannedRole::Leave));
     let warning = |other: &Member| {
         let id = other.node;
         let used = [&other.peer, &other.client, &other.http];
         let mut own = [&changed.peer, &changed.client, &changed.http].into_iter();
-        let address = own.find(|it| !it.is_empty() && used.contains(it))?;
+        let address = own.find(|address| !address.is_empty() && used.contains(address))?;
         Some(format!(
             "member {id} also has the address {address}: give one of them other addresses"
         ))
@@ -180,9 +181,9 @@ pub(crate) async fn create_invitation(
 ) -> HandlerResult {
     let secret = generate_invite_secret(context.state().keyring.current().cluster)?;
     let change = change(hash_invite_secret(&secret));
-    let (mark, slot) = context.change_config(by, |_| Ok(change.clone())).await?;
-    let body = InvitedBody::of(mark, secret);
-    Ok(response_with_version_etag(mark, slot, &body))
+    let (config_version, slot) = context.change_config(by, |_| Ok(change.clone())).await?;
+    let body = InvitedBody::of(config_version, secret);
+    Ok(response_with_version_etag(config_version, slot, &body))
 }
 
 pub(crate) async fn withdraw_invitation(context: Context, fields: Box<Uninvite>) -> HandlerResult {
@@ -197,7 +198,7 @@ pub(crate) async fn withdraw_invitation(context: Context, fields: Box<Uninvite>)
             .directory()
             .groups()
             .values()
-            .filter_map(|it| it.invite());
+            .filter_map(|group| group.invite());
         let invites = invites.chain(of_groups.map(|invite| invite.secret_hash));
         let mut found = invites.filter(|hash| to_hex(hash).starts_with(&begins));
         match (found.next(), found.next()) {
@@ -246,7 +247,8 @@ pub(crate) async fn join(context: Context, fields: Box<JoinParams>) -> HandlerRe
 async fn answer_join(context: Context, fields: Box<JoinParams>) -> HandlerResult {
     let addresses = [fields.peer, fields.client, fields.http, fields.location];
     let member = member_from_addresses(addresses)?;
-    let (state, level) = (context.state(), fields.level);
+    let state = context.state();
+    let level = fields.level;
     let (shared, node, slot, token_key) = match (fields.secret, fields.id) {
         // The secret proves that the server may join.
         (Some(secret), None) => {
@@ -325,9 +327,10 @@ async fn answer_founder(
     }
     let cluster = context.state().keyring.current().cluster;
     let token_key = cluster
-        .and_then(|it| it.token_key)
+        .and_then(|cluster| cluster.token_key)
         .filter(|_| !founder.has_invite_expired);
-    let (genesis, directory) = (&founder.genesis, founder.genesis.directory());
+    let genesis = &founder.genesis;
+    let directory = founder.genesis.directory();
     let token_key = token_key.map(|text| text.to_string());
     let body = JoinedBody {
         waits: founder.waits,
@@ -403,13 +406,16 @@ fn find_member_added_earlier(
     old: Option<NodeId>,
     new: &Member,
 ) -> Option<(NodeId, ConfigVersion)> {
-    let mut there = shared.members().iter().filter(|it| it.peer == new.peer);
+    let mut there = shared
+        .members()
+        .iter()
+        .filter(|member| member.peer == new.peer);
     there.find_map(|known| {
         let node = known.node;
         let new = new.clone();
         let change = build_add_or_replace(old, Member { node, ..new });
         let made = shared.history().find(|past| past.change == change)?;
-        Some((node, made.mark))
+        Some((node, made.config_version))
     })
 }
 
@@ -476,7 +482,11 @@ fn check_invitation_valid(
     hash: &[u8; 32],
     now: ClusterTime,
 ) -> Result<ClusterTime, Problem> {
-    match shared.invites().iter().find(|it| it.secret_hash == *hash) {
+    match shared
+        .invites()
+        .iter()
+        .find(|invite| invite.secret_hash == *hash)
+    {
         Some(invite) if invite.until > now => Ok(invite.until),
         None if shared.past_invite_expiry(hash).is_none() => {
             let detail = "there is no invitation with this secret, or it has expired";
@@ -498,11 +508,11 @@ async fn add_or_replace(
     member.role = fields.role.unwrap_or_default();
     if !context.is_dry_run() {
         let (shared, slot, _) = context.read_config(false).await?;
-        if let Some((node, mark)) = find_member_added_earlier(&shared, old, &member) {
+        if let Some((node, config_version)) = find_member_added_earlier(&shared, old, &member) {
             return Ok(response_with_version_etag(
-                mark,
+                config_version,
                 slot,
-                &NewBody::of(mark, node, true),
+                &NewBody::of(config_version, node, true),
             ));
         }
     }
@@ -514,11 +524,11 @@ async fn add_or_replace(
         member.node = next_member_id(shared);
         Ok(build_add_or_replace(old, member.clone()))
     };
-    let (mark, slot) = context.change_config(fields.by, new).await?;
+    let (config_version, slot) = context.change_config(fields.by, new).await?;
     Ok(response_with_version_etag(
-        mark,
+        config_version,
         slot,
-        &NewBody::of(mark, member.node, false),
+        &NewBody::of(config_version, member.node, false),
     ))
 }
 

@@ -54,13 +54,13 @@ documents! {
         /// The ID of its cluster.
         cluster?: Option<String> = Some(config.cluster().to_string()),
         /// With groups: the ID by which clients know all of them, if it differs.
-        home?: Option<String> = Some(config.shared().home_cluster()).filter(|it| *it != config.cluster()).map(|it| it.to_string()),
+        home?: Option<String> = Some(config.shared().home_cluster()).filter(|home| *home != config.cluster()).map(|home| home.to_string()),
         /// The level of the rules that the cluster uses. Absent until the server has applied an entry.
         level?: Option<u64> = Some(numbers.integer_value("tenure_level")).filter(|level| *level > 0),
         /// The highest level that its program knows.
         program_level?: Option<u16> = Some(Level::LATEST.get()),
         /// Its `TENURE_MAX_LEVEL`, if that keeps the cluster below `program_level`.
-        max_level?: Option<u16> = Some(state.config.max_level()).filter(|it| *it < Level::LATEST).map(Level::get),
+        max_level?: Option<u16> = Some(state.config.max_level()).filter(|level| *level < Level::LATEST).map(Level::get),
         state: String = String::from(match leader {
             Some(leader) if leader == config.me() => "leader",
             Some(_) => "follower",
@@ -99,9 +99,9 @@ documents! {
         /// It can't open its history, and keeps none.
         history_failed?: bool = state.history.is_none(),
         /// The disk has little or no room for the history to grow.
-        history_short_of_space?: bool = state.history.as_ref().is_some_and(|it| it.is_short_of_space()),
+        history_short_of_space?: bool = state.history.as_ref().is_some_and(|history| history.is_short_of_space()),
         /// The size of the events that its history has deleted early for lack of room, since the server started.
-        history_evicted_bytes?: u64 = state.history.as_ref().map_or(0, |it| it.evicted_bytes()),
+        history_evicted_bytes?: u64 = state.history.as_ref().map_or(0, |history| history.evicted_bytes()),
         /// When a client last confirmed a backup at this server, by its clock, since 1970.
         last_backup_ms?: Option<u64> = state.last_backup.time().map(millis),
         /// The gaps in its history that it may still copy from other servers.
@@ -235,7 +235,8 @@ async fn fetch_remote_status(
 /// leader.
 async fn local_status(context: &Context) -> StatusBody {
     let context = &context.for_internal_query();
-    let (state, config) = (context.state(), context.config());
+    let state = context.state();
+    let config = context.config();
     let leader = match clock::timeout(TIMEOUT / 2, context.query_node(ClientRequest::Servers)).await
     {
         Some(Ok(Reply::Read(_, QueryResult::Servers(ServerList { leader, .. })))) => leader,
@@ -287,7 +288,8 @@ impl MetricValues {
         let series = self.series("tenure_log_sync_duration_seconds").first();
         series.map_or((0, 0.0), |series| {
             let times = series.get_histogram();
-            let (count, seconds) = (times.get_sample_count(), times.get_sample_sum());
+            let count = times.get_sample_count();
+            let seconds = times.get_sample_sum();
             (count, seconds * 1000.0 / (count.max(1) as f64))
         })
     }

@@ -109,7 +109,7 @@ documents! {
     struct SessionsBody<'a> of(page: &'a RowPage<SessionView>, cursors: &CursorCodec) {
         sessions: Vec<SessionBody<'a>> = page.rows.iter().map(SessionBody::of).collect(),
         /// The cursor of the next page, if there is one.
-        cursor?: Option<String> = cursors.encode_next_cursor(&page.rows, page.more, |it| it.session.to_hex()),
+        cursor?: Option<String> = cursors.encode_next_cursor(&page.rows, page.more, |view| view.session.to_hex()),
     }
 }
 

@@ -132,7 +132,7 @@ documents! {
         tickets: Vec<BlockedBody<'a>> = page.rows.iter().map(BlockedBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> =
-            cursors.encode_next_cursor(&page.rows, page.more, |it| it.claim.waiter.ticket),
+            cursors.encode_next_cursor(&page.rows, page.more, |blocked| blocked.claim.waiter.ticket),
     }
 }
 

@@ -61,7 +61,7 @@ documents! {
         /// With `for_import`, during a rotation of the token key: the IDs of the old and the new authority.
         authorities?: Vec<String> = Vec::new(),
         /// The first 16 digits of the `id` of each API key that was removed. These cannot be added again.
-        withdrawn_keys?: Vec<String> = shared.rights().withdrawn_keys().iter().map(|it| to_hex(it)).collect(),
+        withdrawn_keys?: Vec<String> = shared.rights().withdrawn_keys().iter().map(|hash| to_hex(hash)).collect(),
         /// The bounds of the configuration. Servers before version 0.5 omit them.
         bounds?: Vec<BoundBody> = shared.bounds_at(keys.level).map(BoundBody::of).into(),
     }
@@ -129,14 +129,14 @@ documents! {
 
     /// A new API key.
     struct NewKeyBody of(
-        mark: ConfigVersion,
+        config_version: ConfigVersion,
         user: String,
         api_key: Option<String>,
         certificate: Option<String>,
         old: bool,
     ) {
-        change: u64 = mark.change.get(),
-        hash: String = format_config_hash(mark),
+        change: u64 = config_version.change.get(),
+        hash: String = format_config_hash(config_version),
         user: String,
         /// The API key. It is shown only once, since the cluster stores only its hash.
         api_key?: Option<String>,
@@ -151,7 +151,7 @@ documents! {
     pub struct MeBody<'a> of(shared: &'a SharedConfig, user: &str, rights: &[Right]) {
         /// The name of the user. null for a client without an API key at a port that requires none.
         user: Option<String> = (!user.is_empty()).then(|| user.to_owned()),
-        rights: Vec<RightBody<'a>> = rights.iter().map(|it| RightBody::of(shared, it)).collect(),
+        rights: Vec<RightBody<'a>> = rights.iter().map(|right| RightBody::of(shared, right)).collect(),
         /// The zones in which the user may read or change any lock. Servers before version 0.5 omit it.
         zones?: Option<Vec<String>> = Some(visible_zones(shared, user)),
     }
@@ -252,7 +252,8 @@ pub(crate) async fn add(context: Context, fields: Box<NewUser>) -> HandlerResult
     let user = fields.user;
     let user =
         user.ok_or_else(|| Problem::missing_field("user", "the name of the user is required"))?;
-    let (right, zone) = (fields.right, fields.zone);
+    let right = fields.right;
+    let zone = fields.zone;
     let limits = [fields.max_locks, fields.rate];
     let new = |shared: &SharedConfig, user: &str| {
         let mut keys = shared.rights().keys().iter();
@@ -363,7 +364,8 @@ fn inherit_user_quotas(
     let mut rule = Rule { user, right };
     if let Some(known) = shared.rights().find_equivalent_rule(&rule) {
         let [is_locks_named, is_rate_named] = named.map(|limit| limit.is_some());
-        let (old, new) = (known.right.quota, &mut rule.right.quota);
+        let old = known.right.quota;
+        let new = &mut rule.right.quota;
         new.locks = new.locks.or(old.locks.filter(|_| !is_locks_named));
         new.rate = new.rate.or(old.rate.filter(|_| !is_rate_named));
     }
@@ -502,10 +504,10 @@ async fn issue_credential(
             user: user.clone(),
         })
     };
-    let (mark, slot) = context.change_config(fields.by, change).await?;
+    let (config_version, slot) = context.change_config(fields.by, change).await?;
     let old = keyring.authority != keyring.signer;
-    let body = NewKeyBody::of(mark, user, api_key, certificate, old);
-    Ok(response_with_version_etag(mark, slot, &body))
+    let body = NewKeyBody::of(config_version, user, api_key, certificate, old);
+    Ok(response_with_version_etag(config_version, slot, &body))
 }
 
 /// Creates a client certificate. Returns its stored form, and the file for the client. Like an API

@@ -135,7 +135,8 @@ pub(crate) async fn push_item(context: Context, fields: Box<PushParams>) -> Hand
 
 /// Takes the next item by a claim for its channel.
 pub(crate) async fn take_item(context: Context, fields: Box<TakeParams>) -> HandlerResult {
-    let (selector, order) = (fields.row_selector, fields.order.unwrap_or_default());
+    let selector = fields.row_selector;
+    let order = fields.order.unwrap_or_default();
     let next = LockSet::next_item(queue_in_path(&context)?.queue(), selector.as_ref(), order);
     let next = next.map_err(|error| Problem::bad_value("selector", error.to_string()))?;
     let claim = Box::new(ClaimParams {
@@ -186,7 +187,8 @@ pub(crate) async fn report_failed_attempt(
 }
 
 pub(crate) async fn list(context: Context, fields: Box<QueuesParams>) -> HandlerResult {
-    let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
+    let is_stale = fields.stale.unwrap_or_default();
+    let cursors = context.cursors();
     let cursor = fields.cursor.as_deref();
     let paging =
         cursors.parse_paging(fields.row_selector, fields.row_sort, cursor, fields.limit)?;
@@ -222,7 +224,8 @@ async fn query_queues(
 }
 
 pub(crate) async fn list_items(context: Context, fields: Box<ItemsParams>) -> HandlerResult {
-    let (is_stale, cursors) = (fields.stale.unwrap_or_default(), context.cursors());
+    let is_stale = fields.stale.unwrap_or_default();
+    let cursors = context.cursors();
     let cursor = fields.cursor.as_deref();
     let query = ItemQuery {
         queue: queue_in_path(&context)?,
@@ -235,7 +238,8 @@ pub(crate) async fn list_items(context: Context, fields: Box<ItemsParams>) -> Ha
 
 /// Lets an item wait for a worker at once, with all of its attempts.
 pub(crate) async fn retry_item(context: Context, _: Box<()>) -> HandlerResult {
-    let (key, item) = (queue_in_path(&context)?, item_in_path(&context)?);
+    let key = queue_in_path(&context)?;
+    let item = item_in_path(&context)?;
     let queue = key.clone();
     let retry = ClientRequest::RetryItem { queue, item };
     let decided = context
@@ -246,7 +250,8 @@ pub(crate) async fn retry_item(context: Context, _: Box<()>) -> HandlerResult {
 
 /// Removes an item that no worker has.
 pub(crate) async fn remove_item(context: Context, _: Box<()>) -> HandlerResult {
-    let (key, item) = (queue_in_path(&context)?, item_in_path(&context)?);
+    let key = queue_in_path(&context)?;
+    let item = item_in_path(&context)?;
     let queue = key.clone();
     let remove = ClientRequest::DropItem { queue, item };
     let decided = context

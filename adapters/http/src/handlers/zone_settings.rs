@@ -34,7 +34,8 @@ pub(crate) async fn put(context: Context, fields: Box<ZoneParams>) -> HandlerRes
     let change = |shared: &SharedConfig| {
         let name = name.clone();
         if let Some(group) = &fields.zone_group {
-            let (directory, zone) = (shared.directory(), shared.zone_named(&name));
+            let directory = shared.directory();
+            let zone = shared.zone_named(&name);
             let unknown =
                 || Problem::bad_value("group", "there is no such group: see `tenure group ls`");
             let group = directory.group_named(group).ok_or_else(unknown)?;

@@ -193,7 +193,9 @@ fn for_each_json_member(body: &[u8], set: FieldSetter<'_>) -> Result<(), Problem
 /// Replaces each comma before `}` or `]` by a space. JSON that people write often has these.
 fn without_trailing_commas(json: &[u8]) -> Vec<u8> {
     let mut mended = json.to_vec();
-    let (mut is_in_string, mut is_escaped, mut comma) = (false, false, None);
+    let mut is_in_string = false;
+    let mut is_escaped = false;
+    let mut comma = None;
     for (at, byte) in json.iter().enumerate() {
         match byte {
             _ if is_escaped => is_escaped = false,
@@ -222,7 +224,8 @@ fn for_each_form_pair(
         let value = value.strip_prefix(b"=").unwrap_or_default();
         let plain =
             |part| unescape_form(part).map_err(|detail| Problem::bad_value(location, detail));
-        let (name, value) = (plain(name)?, plain(value)?);
+        let name = plain(name)?;
+        let value = plain(value)?;
         set(&name, RawField::Text(value))?;
     }
     Ok(())

@@ -101,7 +101,7 @@ pub(crate) fn single_header<'a>(
     // To compare a few names is faster than to parse and hash this one.
     let named = headers
         .iter()
-        .filter(|(it, _)| it.as_str().eq_ignore_ascii_case(name));
+        .filter(|(header, _)| header.as_str().eq_ignore_ascii_case(name));
     let mut values = named.map(|(_, value)| value);
     let value = values.next();
     match values.next() {

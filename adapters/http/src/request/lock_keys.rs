@@ -38,7 +38,7 @@ pub(crate) fn parse_json_pairs(field: &'static str, json: &RawValue) -> Result<K
     let pairs = parse_object_members(field, json, parse_pair_value)?;
     let pairs: Vec<_> = pairs
         .iter()
-        .map(|(name, it)| (&**name, it.clone()))
+        .map(|(name, value)| (&**name, value.clone()))
         .collect();
     Key::from_pairs(&pairs).map_err(|error| invalid_pairs_error(field, &error))
 }
@@ -55,7 +55,7 @@ pub(crate) fn parse_json_group(field: &'static str, json: &RawValue) -> Result<G
     };
     let pairs: Vec<_> = pairs
         .iter()
-        .map(|(name, it)| (&**name, it.clone()))
+        .map(|(name, value)| (&**name, value.clone()))
         .collect();
     Group::of(&pairs).map_err(|error| invalid_pairs_error(field, &error))
 }

@@ -46,7 +46,7 @@ pub(crate) fn move_names_to_path(uri: &mut Uri) -> Result<(), Problem> {
         return Ok(());
     };
     let mut parameters = Vec::from_iter(query.split('&'));
-    let mut names = parameters.extract_if(.., |it| it.starts_with(NAME_PARAMETER));
+    let mut names = parameters.extract_if(.., |parameter| parameter.starts_with(NAME_PARAMETER));
     let mut path = String::new();
     for segment in uri.path().split('/').skip(1) {
         let verb = segment.strip_prefix('-');

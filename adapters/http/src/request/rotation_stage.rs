@@ -44,7 +44,7 @@ impl RotationStage {
     pub(crate) fn named(name: &str) -> Option<Self> {
         Self::ALL
             .into_iter()
-            .find(|it| it.name().eq_ignore_ascii_case(name.trim()))
+            .find(|stage| stage.name().eq_ignore_ascii_case(name.trim()))
     }
 }
 

@@ -90,8 +90,10 @@ impl<'a> TracedRequest<'a> {
 
     /// Logs a failure whose cause is this server and not the client.
     fn log_failure(&self, code: Code) {
-        let (request, code) = (self.trace, code.name);
-        let (method, path) = (&self.method, self.uri.path());
+        let request = self.trace;
+        let code = code.name;
+        let method = &self.method;
+        let path = self.uri.path();
         // Supervisors repeat this check all the time, and see its result anyway.
         if path != "/readyz"
             && let Some(untold) = self.metrics.failures.try_admit_line(clock::now())
@@ -103,7 +105,9 @@ impl<'a> TracedRequest<'a> {
 
 impl Drop for TracedRequest<'_> {
     fn drop(&mut self) {
-        let (request, method, path) = (self.trace, &self.method, self.uri.path());
+        let request = self.trace;
+        let method = &self.method;
+        let path = self.uri.path();
         // The clock is read only if the line is logged.
         let took_ms = || clock::now().since(self.since).as_secs_f64() * 1e3;
         if let Some(status) = self.status {

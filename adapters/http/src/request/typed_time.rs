@@ -85,9 +85,9 @@ impl TimeReader {
             return Ok(TypedTime::Unit(span));
         }
         // Java writes the name of the zone after the offset (RFC 9557).
-        let named = text.strip_suffix(']').and_then(|it| it.split_once('['));
+        let named = text.strip_suffix(']').and_then(|rest| rest.split_once('['));
         let with_offset = named.and_then(|(time, _)| CivilText::parse(time).ok());
-        let with_offset = with_offset.filter(|it| it.offset().is_some());
+        let with_offset = with_offset.filter(|stamp| stamp.offset().is_some());
         match with_offset.map_or_else(|| CivilText::parse(text), Ok) {
             Ok(civil) => self.resolve(&civil, start),
             // The rarer forms of ISO 8601, such as 20261225T130300Z, or an offset that no place has.
@@ -140,7 +140,7 @@ fn may_be_range(timestamp: &str) -> bool {
 fn read_age(text: &str) -> Result<Option<Duration>, String> {
     let starts_with_now = text
         .get(..3)
-        .is_some_and(|it| it.eq_ignore_ascii_case("now"));
+        .is_some_and(|start| start.eq_ignore_ascii_case("now"));
     let age = if starts_with_now {
         text[3..].trim_start()
     } else {
@@ -174,7 +174,7 @@ fn read_unix_time(text: &str) -> Result<Option<TimeSpan>, String> {
     }
     let (millis, length) = match text
         .strip_prefix('@')
-        .map(|it| it.split_once('.').ok_or(it))
+        .map(|rest| rest.split_once('.').ok_or(rest))
     {
         Some(Ok((seconds, fraction))) => (format!("{seconds}{fraction:0<3.3}"), MILLISECOND),
         Some(Err(seconds)) => (format!("{seconds}000"), SignedDuration::from_secs(1)),
@@ -183,12 +183,12 @@ fn read_unix_time(text: &str) -> Result<Option<TimeSpan>, String> {
     };
     let has_digits = text
         .trim_start_matches('@')
-        .starts_with(|it: char| it.is_ascii_digit());
+        .starts_with(|character: char| character.is_ascii_digit());
     let time = millis
         .parse()
         .ok()
         .filter(|_| has_digits)
-        .and_then(|it| Timestamp::from_millisecond(it).ok());
+        .and_then(|number| Timestamp::from_millisecond(number).ok());
     let time = time.ok_or("expected seconds since 1970 after @")?;
     Ok(Some(TimeSpan::of(time, length)))
 }

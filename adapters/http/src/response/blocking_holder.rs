@@ -7,10 +7,12 @@ use tenure_core::protocol::answer::{Blocker, Refusal};
 use tenure_core::protocol::command::Mode;
 use tenure_core::query::{HolderView, LockView};
 
+/// A holder from a refusal, with what a later query has found out about it.
 #[derive(Debug)]
 pub(crate) struct BlockingHolder {
     blocker: Blocker,
     details: Option<HolderView>,
+    /// Empty unless the refused claim has several locks.
     locks: Vec<String>,
 }
 
@@ -32,9 +34,9 @@ impl BlockingHolder {
     }
 
     /// `view` is the answer to `Query::Holder`.
-    pub(crate) fn add_details(&mut self, mut view: LockView, names_locks: bool) {
+    pub(crate) fn add_details(&mut self, mut view: LockView, shows_locks: bool) {
         self.details = view.holders.pop();
-        if let Some(details) = self.details.as_ref().filter(|_| names_locks) {
+        if let Some(details) = self.details.as_ref().filter(|_| shows_locks) {
             let keys = std::iter::once(&view.key).chain(&details.others);
             self.locks = keys.map(ToString::to_string).collect();
         }
@@ -43,7 +45,7 @@ impl BlockingHolder {
 
 /// Removes the waiting claim for which a free device is kept, and returns its name.
 pub(super) fn take_kept_for(by: &mut Vec<Blocker>) -> Option<String> {
-    let waiter = by.pop_if(|it| it.fence == Fence::default())?;
+    let waiter = by.pop_if(|blocker| blocker.is_waiter())?;
     Some(utf8_lossy(&waiter.holder).into_owned())
 }
 
@@ -60,12 +62,12 @@ impl RefusalText {
             Refusal::Held { by } | Refusal::WaitTimeout { by } => take_kept_for(by),
             _ => None,
         };
-        let kept = kept_for
+        let kept_text = kept_for
             .as_ref()
             .map(|name| format!("a free device is kept for an earlier claim, of {name:?}"));
-        let detail = match (&refusal, kept) {
-            (Refusal::Held { .. }, Some(kept)) => kept,
-            (_, Some(kept)) => format!("{refusal}: {kept}"),
+        let detail = match (&refusal, kept_text) {
+            (Refusal::Held { .. }, Some(kept_text)) => kept_text,
+            (_, Some(kept_text)) => format!("{refusal}: {kept_text}"),
             (Refusal::Owned { by }, None) if by.is_empty() => {
                 "this owner already waits for the lock or pool: cancel that booking first"
                     .to_owned()
@@ -81,16 +83,16 @@ impl RefusalText {
 }
 
 documents! {
-    struct BlockingHolderBody<'a> of(it: &'a BlockingHolder) {
+    struct BlockingHolderBody<'a> of(holder: &'a BlockingHolder) {
         #[serde(flatten)]
-        blocker: BlockerBody<'a> = BlockerBody::of(&it.blocker),
+        blocker: BlockerBody<'a> = BlockerBody::of(&holder.blocker),
         /// The user who claimed the lock, if the client had an API key.
-        user?: Cow<'a, str> = utf8_lossy(it.details.as_ref().map_or(&[], |it| &it.user)),
+        user?: Cow<'a, str> = utf8_lossy(holder.details.as_ref().map_or(&[], |details| &details.user)),
         /// The owner that its claim named.
-        owner?: Cow<'a, str> = utf8_lossy(it.details.as_ref().map_or(&[], |it| &it.owner)),
+        owner?: Cow<'a, str> = utf8_lossy(holder.details.as_ref().map_or(&[], |details| &details.owner)),
         /// The time until the grant expires, unless it is renewed.
-        remaining_ms?: Option<u64> = it.details.as_ref().and_then(|it| it.remaining_ms),
+        remaining_ms?: Option<u64> = holder.details.as_ref().and_then(|details| details.remaining_ms),
         /// Its locks, if the refused claim has several.
-        locks?: Vec<String> = it.locks.clone(),
+        locks?: Vec<String> = holder.locks.clone(),
     }
 }

@@ -56,7 +56,7 @@ pub(crate) fn to_dry_run(request: ClientRequest) -> ClientRequest {
         | ClientRequest::Resume { .. }
         | ClientRequest::Explain { .. } => request,
         request => ClientRequest::Explain {
-            ask: Box::new(request),
+            body: Box::new(request),
             is_stale: false,
         },
     }

@@ -48,7 +48,9 @@ documents! {
 fn format_counter_pairs(counter: &Key) -> String {
     let pairs = counter.pairs();
     let pairs = pairs.iter().filter(|(name, _)| name != LIMIT_NAME);
-    let pairs: Vec<_> = pairs.map(|(name, it)| (&**name, it.clone())).collect();
+    let pairs: Vec<_> = pairs
+        .map(|(name, value)| (&**name, value.clone()))
+        .collect();
     Key::from_pairs(&pairs)
         .map(|key| key.to_string())
         .unwrap_or_default()

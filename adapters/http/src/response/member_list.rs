@@ -30,7 +30,7 @@ pub(crate) fn changed_member_list(
     let config = published.current();
     let version = list_version(&config, published.is_dev());
     let known = known.to_str().ok();
-    if known.and_then(|it| it.parse().ok()) == Some(version) {
+    if known.and_then(|text| text.parse().ok()) == Some(version) {
         return None;
     }
     let list = MemberList {

@@ -103,8 +103,10 @@ impl ReceiptSigner {
     /// bound to a key.
     pub(crate) fn issue_receipt(
         &self,
-        (shared, zone): (&SharedConfig, ZoneId),
-        (verdict, held): (&Verdict, &HolderView),
+        shared: &SharedConfig,
+        zone: ZoneId,
+        verdict: &Verdict,
+        held: &HolderView,
         bound: Option<&PublicKey>,
     ) -> String {
         let claims = Claims::of(shared, zone, verdict, held, bound, clock::since_1970());

@@ -46,7 +46,7 @@ impl RoundRobin {
         let last = turns.get(&set);
         let turn = locks
             .iter()
-            .position(|it| Some(&it.key) > last)
+            .position(|lock| Some(&lock.key) > last)
             .unwrap_or(0);
         if goes_on {
             if turns.len() == SETS_MAX && !turns.contains_key(&set) {
@@ -55,7 +55,7 @@ impl RoundRobin {
                 let forgotten = after.map_or(set, |(other, _)| *other);
                 turns.remove(&forgotten);
             }
-            turns.extend(locks.iter().nth(turn).map(|it| (set, it.key.clone())));
+            turns.extend(locks.iter().nth(turn).map(|lock| (set, lock.key.clone())));
         }
         turn
     }

@@ -169,7 +169,7 @@ impl Gateway {
 
     pub(crate) fn send_to_node(&self, request: Request) -> Result<Call, QueueFull> {
         let may_take_long = matches!(
-            request.ask.inner(),
+            request.body.inner(),
             ClientRequest::Watch(_) | ClientRequest::Read(Query::Snapshot | Query::PausedZones)
         );
         let reply_by = (!may_take_long).then(|| clock::now().plus(REPLY_TIMEOUT));
@@ -195,7 +195,7 @@ impl Gateway {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: operation,
+            body: operation,
         };
         let mut call = self.register_call(&request, None);
         self.conn.submit(call.number, request).await;
@@ -207,10 +207,10 @@ impl Gateway {
         // answer continues as if it had been refused. An owner finds its grant without the answer.
         let is_retryable = request.client != RetryIdentity::None
             || matches!(
-                request.ask,
+                request.body,
                 ClientRequest::Convert(_) | ClientRequest::Adopt { .. }
             )
-            || matches!(&request.ask, ClientRequest::Acquire(claim) if claim.owner.is_some());
+            || matches!(&request.body, ClientRequest::Acquire(claim) if claim.owner.is_some());
         let mut calls = lock(&self.shared.calls);
         calls.next += 1;
         let number = calls.next << 1 | u64::from(is_retryable);
@@ -301,7 +301,7 @@ impl Call {
     pub(crate) fn has_reply(&self) -> bool {
         let mut calls = lock(&self.shared.calls);
         let waiting = calls.waiting.get_mut(self.number);
-        waiting.is_some_and(|it| it.reply.is_some())
+        waiting.is_some_and(|call| call.reply.is_some())
     }
 
     /// Tells the node that the caller will get the answer that its claim waits, and may ask again

@@ -34,7 +34,8 @@ impl LivenessProbe {
             return now.since(sent_at) >= self.timeout;
         }
         *lock(&self.sent_at) = Some(now);
-        let (pulse, gateway) = (self.clone(), Arc::clone(gateway));
+        let pulse = self.clone();
+        let gateway = Arc::clone(gateway);
         drop(spawn(async move {
             // This server alone answers that query, without a leader or a disk.
             let answer = gateway

@@ -118,8 +118,9 @@ impl OpenWaits {
     pub(crate) fn resume(&self, id: &WaitId, content: &ClaimContent) -> Option<WaitingCall> {
         let mut table = lock(&self.0);
         let parked = &mut table.entries.get_mut(id)?.parked;
-        let parked = parked
-            .take_if(|it| it.content.as_deref() == Some(content) && !it.waiting.call.has_reply())?;
+        let parked = parked.take_if(|parked| {
+            parked.content.as_deref() == Some(content) && !parked.waiting.call.has_reply()
+        })?;
         Some(parked.waiting)
     }
 
@@ -166,7 +167,7 @@ impl Attempt {
     pub(crate) fn park(mut self, waiting: WaitingCall, content: Option<Box<ClaimContent>>) {
         let mut table = lock(&self.waits.0);
         let entry = table.entries.get_mut(&self.id);
-        let Some(entry) = entry.filter(|it| it.number == self.number) else {
+        let Some(entry) = entry.filter(|entry| entry.number == self.number) else {
             return;
         };
         entry.parked = Some(ParkedCall { waiting, content });
@@ -182,7 +183,7 @@ impl Drop for Attempt {
         let entries = &mut lock(&self.waits.0).entries;
         if entries
             .get(&self.id)
-            .is_some_and(|it| it.number == self.number)
+            .is_some_and(|entry| entry.number == self.number)
         {
             entries.remove(&self.id);
         }

@@ -61,7 +61,11 @@ impl SignInState {
     /// The provider for the issuer of a trust rule.
     pub(crate) fn provider(&self, issuer: &str) -> Arc<Provider> {
         let create = || {
-            let named = self.settings.iter().find(|it| it.is_for(issuer)).cloned();
+            let named = self
+                .settings
+                .iter()
+                .find(|settings| settings.is_for(issuer))
+                .cloned();
             Arc::new(Provider::new(IssuerSettings {
                 url: issuer.to_owned(),
                 ..named.unwrap_or_default()

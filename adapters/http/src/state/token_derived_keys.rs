@@ -89,7 +89,8 @@ impl Keyring {
     /// Whether an API key belongs to a token key that this server has dropped, or never had. During a
     /// rotation this counts no key.
     pub(crate) fn has_revoked(&self, key: KeyHash) -> bool {
-        self.sole_authority().is_some_and(|it| !key.names(it))
+        self.sole_authority()
+            .is_some_and(|authority| !key.names(authority))
     }
 
     /// `None` during a rotation.
@@ -106,7 +107,7 @@ impl Keyring {
 
     /// How long a key that this server has signed may still need the old token key.
     pub(crate) fn old_signed_keys_time_left(&self, rights: &Rights) -> Option<Duration> {
-        let life = Some(rights.longest_signed_key_life()).filter(|it| !it.is_zero())?;
+        let life = Some(rights.longest_signed_key_life()).filter(|life| !life.is_zero())?;
         let left = self.in_use_since.plus(life).since(time_of_day());
         (self.second_key_role == Some(SecondKeyRole::Old) && !left.is_zero()).then_some(left)
     }

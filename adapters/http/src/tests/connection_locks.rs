@@ -153,7 +153,7 @@ impl NodeInterface for FailingRenewals {
     fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
             Input::Request { tag, request }
-                if matches!(request.ask, ClientRequest::Renew { .. }) =>
+                if matches!(request.body, ClientRequest::Renew { .. }) =>
             {
                 let reply = self.1.clone();
                 out.push(Output::Reply { tag, reply });

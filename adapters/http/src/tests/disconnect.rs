@@ -204,7 +204,7 @@ fn what_could_not_be_given_back_is_tried_again() {
                 from: None,
                 claimant: None,
                 timing: RequestTiming::default(),
-                ask: ClientRequest::Servers, // the script grants a lock for any request
+                body: ClientRequest::Servers, // the script grants a lock for any request
             };
             let call = world.gateway.send_to_node(request).expect("there is room");
             count(ASKED, 1.0).await;

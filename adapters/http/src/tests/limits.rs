@@ -38,7 +38,7 @@ impl World {
     }
 
     /// One member of each row of a list, over all pages of one row.
-    pub(super) async fn paged(&self, address: &str, (list, member): (&str, &str)) -> Value {
+    pub(super) async fn paged(&self, address: &str, list: &str, member: &str) -> Value {
         let (mut all, mut cursor) = (Vec::new(), String::new());
         loop {
             let page = self.get(&format!("{address}&limit=1{cursor}")).await.json();
@@ -194,7 +194,7 @@ fn limits_are_selected_sorted_and_paged() {
             ("selector=_limit=%22b%22", json!(["b"])),
         ] {
             let address = format!("/v1/limits?{query}");
-            assert_eq!(world.paged(&address, ("limits", "name")).await, names);
+            assert_eq!(world.paged(&address, "limits", "name").await, names);
         }
     });
 }
@@ -400,7 +400,7 @@ fn parallel_rule_checks_exceed_no_rule_and_lose_no_permit() {
         for client in clients.collect::<Vec<_>>() {
             client.await.expect("no rule is exceeded");
         }
-        let used = world.paged("/v1/limits?", ("limits", "used")).await;
+        let used = world.paged("/v1/limits?", "limits", "used").await;
         assert_eq!(used, json!([0, 0]));
     });
 }
@@ -420,7 +420,7 @@ fn the_overrides_of_a_limit_are_listed_without_it() {
             let put = world.put_limit(name, &format!("group={group}&max=3")).await;
             assert_eq!(put.status, 201, "{}", put.text);
         }
-        let names = world.paged("/v1/limits/a/overrides?", ("overrides", "name"));
+        let names = world.paged("/v1/limits/a/overrides?", "overrides", "name");
         assert_eq!(names.await, json!(["a/api", "a/web"]));
         let none = world.get("/v1/limits/b/overrides").await;
         assert_eq!(none.json(), json!({"overrides": []}));

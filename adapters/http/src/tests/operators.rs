@@ -21,7 +21,7 @@ async fn session(world: &World) -> SessionId {
         from: None,
         claimant: None,
         timing: RequestTiming::default(),
-        ask: ClientRequest::OpenSession {
+        body: ClientRequest::OpenSession {
             ttl_ms: 20_000,
             identifier: Bytes::from_static(b"host-7"),
             threads: true,

@@ -54,7 +54,7 @@ fn lists_select_locks_by_owner_and_user() {
             ] {
                 assert_eq!(
                     world
-                        .paged(&format!("{list}?{query}"), ("locks", "lock"))
+                        .paged(&format!("{list}?{query}"), "locks", "lock")
                         .await,
                     locks
                 );

@@ -29,7 +29,7 @@ struct CountingNode {
 impl NodeInterface for CountingNode {
     fn step(&mut self, now: HostTime, mut input: Input, out: &mut Vec<Output>) {
         if let Input::Request { request, .. } = &mut input {
-            match &mut request.ask {
+            match &mut request.body {
                 ClientRequest::Stale(Query::RequestState(client)) if self.is_behind => {
                     *client = RetryIdentity::None
                 }

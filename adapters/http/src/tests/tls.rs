@@ -65,7 +65,7 @@ impl Server {
     }
 
     async fn request(&self, dialer: &Dialer, request: &HttpRequest<'_>) -> (u16, Value) {
-        let response = send_to_address(dialer, (self.address, "tenure.internal"), request).await;
+        let response = send_to_address(dialer, self.address, "tenure.internal", request).await;
         response.expect("it answers")
     }
 }
@@ -260,7 +260,8 @@ fn an_api_key_that_ends_with_the_old_token_key_is_marked() {
 
 /// Sends a request on its own connection, and reads the answer until `done` is true.
 async fn begin(
-    (dialer, server): (&Dialer, &Server),
+    dialer: &Dialer,
+    server: &Server,
     request: &str,
     done: impl Fn(&str) -> bool,
 ) -> Stream {
@@ -318,16 +319,15 @@ async fn assert_ends_with_cert(
     server: &Server,
     world: &World,
 ) {
-    let by = (owner, server);
     let events = "GET /v1/events HTTP/1.1\r\nAccept: text/event-stream";
-    let mut events = begin(by, events, |text| text.contains("retry:")).await;
+    let mut events = begin(owner, server, events, |text| text.contains("retry:")).await;
     let forwarded = "POST /v1/zones/shop/locks/a?ttl=connection HTTP/1.1";
-    let mut forwarded = begin(by, forwarded, |text| text.contains("forwarded")).await;
+    let mut forwarded = begin(owner, server, forwarded, |text| text.contains("forwarded")).await;
     let path = format!("/v1/locks/{lock}");
     let held = format!("POST {path}?ttl=connection HTTP/1.1");
-    let mut held = begin(by, &held, |text| text.contains("fence")).await;
+    let mut held = begin(owner, server, &held, |text| text.contains("fence")).await;
     let waits = format!("POST {path}?wait=60s HTTP/1.1");
-    let mut waits = begin(by, &waits, |_| true).await;
+    let mut waits = begin(owner, server, &waits, |_| true).await;
     world.wait_for_queue(&path, 1).await;
     end();
     let refused = read_until(&mut waits, |text| text.contains("no configured CA")).await;

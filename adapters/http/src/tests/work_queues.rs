@@ -26,7 +26,7 @@ impl World {
     /// One member of each item that a query selects.
     async fn items(&self, query: &str, member: &str) -> Value {
         let address = format!("{ITEMS}?{query}");
-        self.paged(&address, ("items", member)).await
+        self.paged(&address, "items", member).await
     }
 }
 
@@ -161,7 +161,7 @@ fn lists_and_events_have_a_claim_that_waits_for_a_limit() {
             let text = world.request(M::GET, view, &[], "").await.text;
             assert!(text.contains("ann") && text.contains("bob"), "{text}");
         }
-        let limits = world.paged("/v1/tickets?", ("tickets", "limit")).await;
+        let limits = world.paged("/v1/tickets?", "tickets", "limit").await;
         let full = json!({"name": "per-repo", "pairs": r#"{repo="web"}"#, "max": 1, "used": 1});
         assert_eq!(limits, json!([full]));
     });
@@ -479,7 +479,7 @@ fn a_rule_with_pairs_gives_a_user_one_queue() {
         let hidden = send(M::GET, "/v1/queues/other").await;
         hidden.assert_problem(404, "not-found", None);
         assert_eq!(hidden.text, send(M::GET, "/v1/queues/absent").await.text);
-        let all = world.paged("/v1/queues?", ("queues", "queue")).await;
+        let all = world.paged("/v1/queues?", "queues", "queue").await;
         assert_eq!(all, json!(["other", "q"]));
     });
 }
@@ -491,11 +491,8 @@ fn reserved_names_are_locked_and_listed_only_on_request() {
         let body = r#"{"key_values":{"_own":{"type":"u8","value":1}}}"#;
         let held = world.send_body(M::POST, "/v1/locks", body).await;
         assert_eq!(held.str("lock"), "{_own=1u8}");
-        assert_eq!(
-            world.paged("/v1/locks?", ("locks", "lock")).await,
-            json!([])
-        );
-        let listed = world.paged("/v1/locks?selector=_own=any", ("locks", "lock"));
+        assert_eq!(world.paged("/v1/locks?", "locks", "lock").await, json!([]));
+        let listed = world.paged("/v1/locks?selector=_own=any", "locks", "lock");
         assert_eq!(listed.await, json!(["{_own=1u8}"]));
     });
 }

@@ -140,13 +140,15 @@ impl Source {
 
     /// Counts `bytes` in the backlog of the connection, until the result is dropped.
     pub(crate) fn charge(&self, bytes: usize) -> Charge {
-        let charge = self.backlog.as_ref().map(|it| it.charge(bytes));
+        let charge = self.backlog.as_ref().map(|backlog| backlog.charge(bytes));
         charge.unwrap_or_default()
     }
 
     /// Assigns the backlog of the connection to the user of its latest request.
     pub(crate) fn set_backlog_user(&self, user: Principal) {
-        self.backlog.iter().for_each(|it| it.set_user(user));
+        self.backlog
+            .iter()
+            .for_each(|backlog| backlog.set_user(user));
     }
 
     /// The place of the request among the lists of its connection, if those are limited.

@@ -125,7 +125,9 @@ impl Read for SharedSocket {
         if socket.ahead.is_empty() {
             let stream = Pin::new(&mut socket.stream);
             return match &mut socket.turns {
-                Some(turns) => turns.poll_read(context, |it| stream.poll_read(it, buffer)),
+                Some(turns) => {
+                    turns.poll_read(context, |context| stream.poll_read(context, buffer))
+                }
                 None => stream.poll_read(context, buffer),
             };
         }

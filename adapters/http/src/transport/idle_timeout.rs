@@ -28,7 +28,8 @@ pub(crate) struct OpenRequest {
 impl OpenRequests {
     pub(crate) fn begin_request(&self) -> OpenRequest {
         lock(&self.0).open += 1;
-        let (activity, is_open) = (Arc::clone(&self.0), true);
+        let activity = Arc::clone(&self.0);
+        let is_open = true;
         OpenRequest { activity, is_open }
     }
 

@@ -75,18 +75,20 @@ impl HttpBody for WatchedBody {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.0.as_ref().is_none_or(|it| it.body.is_end_stream())
+        self.0
+            .as_ref()
+            .is_none_or(|unread| unread.body.is_end_stream())
     }
 
     fn size_hint(&self) -> SizeHint {
-        let hint = self.0.as_ref().map(|it| it.body.size_hint());
+        let hint = self.0.as_ref().map(|unread| unread.body.size_hint());
         hint.unwrap_or_else(|| SizeHint::with_exact(0))
     }
 }
 
 impl Drop for WatchedBody {
     fn drop(&mut self) {
-        if let Some(unfinished) = self.0.take().filter(|it| !it.body.is_end_stream()) {
+        if let Some(unfinished) = self.0.take().filter(|unread| !unread.body.is_end_stream()) {
             drop(unfinished.sender.send(unfinished.body));
         }
     }

@@ -89,7 +89,7 @@ impl Upstream {
             };
             builder.handshake(socket).await.map_err(io::Error::other)
         };
-        let connected = dialer.connect((config, route.group), |it| &it.http, begin);
+        let connected = dialer.connect(config, route.group, |member| &member.http, begin);
         let ((sender, connection), permit) = connected.await?;
         // The requests report its errors.
         drop(spawn(async move { drop((connection.await, permit)) }));
@@ -152,13 +152,15 @@ impl Upstreams {
         charge: impl FnOnce() -> Charge,
     ) -> Result<Upstream, Arc<io::Error>> {
         let is_usable = |attempt: &Arc<Attempt>| match attempt.get() {
-            Some(connected) => connected.as_ref().is_ok_and(|it| !it.sender.is_closed()),
+            Some(connected) => connected
+                .as_ref()
+                .is_ok_and(|connection| !connection.sender.is_closed()),
             None => true,
         };
         let known = lock(&self.0).get(&route).cloned().filter(is_usable);
         let _waiting = known
             .as_ref()
-            .filter(|it| !it.initialized())
+            .filter(|cell| !cell.initialized())
             .map(|_| charge());
         let attempt = known.unwrap_or_default();
         lock(&self.0).insert(route, Arc::clone(&attempt));

@@ -109,7 +109,8 @@ impl StandbyState<'_> {
     }
 
     fn run_standby_loop(&self) {
-        let (mut seen, mut idle_polls) = (0, IDLE_POLLS_MAX);
+        let mut seen = 0;
+        let mut idle_polls = IDLE_POLLS_MAX;
         loop {
             let mut calls = lock(&self.calls);
             if calls.is_stopped {

@@ -112,7 +112,7 @@ impl Dialer {
     /// Connects in the same way, and tells the servers why.
     #[must_use]
     pub fn with_purpose(self, purpose: ConnectionPurpose) -> Self {
-        let tls = self.tls.map(|it| it.with_purpose(purpose));
+        let tls = self.tls.map(|connector| connector.with_purpose(purpose));
         Self { tls, ..self }
     }
 
@@ -180,7 +180,9 @@ impl Dialer {
             match Box::pin(TlsStream::connect(socket, tls)).await {
                 Err(error)
                     if on_loopback == Some(OnLoopback::Either) && is_peer_without_tls(&error) => {}
-                greeted => return greeted.map(Stream::tls),
+                greeted => {
+                    return greeted.map(|(session, identity)| Stream::tls(session, identity));
+                }
             }
         }
         connect_socket(address).await.map(Stream::plain)
@@ -215,8 +217,8 @@ impl Dialer {
             on_open();
             return start_tls(socket, tls, timeout).await;
         }
-        first_connected(&resolve_with_timeout(name).await?, timeout, |it| {
-            self.connect_and_report(it, on_open)
+        first_connected(&resolve_with_timeout(name).await?, timeout, |address| {
+            self.connect_and_report(address, on_open)
         })
         .await
     }
@@ -235,7 +237,7 @@ type OnOpen<'a> = &'a (dyn Fn() + Sync);
 async fn start_tls(socket: Socket, tls: &Connector, timeout: Duration) -> io::Result<Stream> {
     within(timeout, Box::pin(TlsStream::connect(socket, tls)))
         .await
-        .map(Stream::tls)
+        .map(|(session, identity)| Stream::tls(session, identity))
 }
 
 pub(super) async fn within<T>(

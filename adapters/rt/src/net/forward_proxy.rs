@@ -40,8 +40,8 @@ impl ForwardProxy {
             .into_iter()
             .flatten();
         values
-            .map(|it| trim_pasted_value(&it.to_string_lossy()).to_owned())
-            .find(|it| !it.is_empty())
+            .map(|value| trim_pasted_value(&value.to_string_lossy()).to_owned())
+            .find(|value| !value.is_empty())
     }
 
     /// With `exceptions`, in the form of `NO_PROXY`, those hosts and loopback are reached directly.
@@ -75,7 +75,7 @@ impl ForwardProxy {
     pub(super) fn applies_to(&self, address: &Address) -> bool {
         self.exceptions.as_ref().is_none_or(|list| {
             let mut entries = list.split(',').flat_map(str::split_whitespace);
-            !address.is_loopback() && !entries.any(|it| matches_exception(it, address))
+            !address.is_loopback() && !entries.any(|entry| matches_exception(entry, address))
         })
     }
 

@@ -37,7 +37,7 @@ impl ResponseHead {
         let headers = response
             .headers
             .iter()
-            .map(|it| (it.name.to_ascii_lowercase(), it.value.to_vec()));
+            .map(|header| (header.name.to_ascii_lowercase(), header.value.to_vec()));
         Some(Self {
             status: response.code?,
             headers: headers.collect(),

@@ -95,20 +95,24 @@ impl Routes {
         let is_resolved = || {
             lock(&self.resolved)
                 .iter()
-                .any(|(it, _)| Some(it.ip()) == address.ip())
+                .any(|(resolved, _)| Some(resolved.ip()) == address.ip())
         };
         self.proxy
             .as_ref()
-            .filter(|it| it.applies_to(address) && !is_resolved())
+            .filter(|proxy| proxy.applies_to(address) && !is_resolved())
     }
 
     pub(super) fn ingress_at(&self, address: &str) -> Option<&Ingress> {
-        let named = |name: &str| self.ingresses.iter().find(|it| it.address == name);
+        let named = |name: &str| {
+            self.ingresses
+                .iter()
+                .find(|ingress| ingress.address == name)
+        };
         named(address).or_else(|| {
             let address: SocketAddr = address.parse().ok()?;
             lock(&self.resolved)
                 .iter()
-                .filter(|(it, _)| *it == address)
+                .filter(|(resolved, _)| *resolved == address)
                 .find_map(|(_, name)| named(name))
         })
     }
@@ -201,8 +205,8 @@ impl Ingress {
         let named = self.authorities.clone();
         let load = move || {
             let pem = read_trusted_authorities(named.as_deref())?;
-            pem.map(|it| {
-                Connector::for_external_host(address.host(), &it).map_err(io::Error::other)
+            pem.map(|pem| {
+                Connector::for_external_host(address.host(), &pem).map_err(io::Error::other)
             })
             .transpose()
         };
@@ -211,6 +215,6 @@ impl Ingress {
                 "the trusted CAs can't be read: {error}; check TENURE_CA and SSL_CERT_FILE"
             ))
         })?;
-        Ok(loaded.map(|it| self.connector.get_or_init(|| it)))
+        Ok(loaded.map(|loaded| self.connector.get_or_init(|| loaded)))
     }
 }

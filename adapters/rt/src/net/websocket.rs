@@ -67,11 +67,9 @@ impl AsyncRead for WebSocketStream {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
-        if this
-            .closing
-            .as_mut()
-            .is_some_and(|it| it.is_terminated() || Pin::new(it).poll(context).is_ready())
-        {
+        if this.closing.as_mut().is_some_and(|closing| {
+            closing.is_terminated() || Pin::new(closing).poll(context).is_ready()
+        }) {
             return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
         }
         if this.unread.is_empty() {

@@ -74,10 +74,8 @@ impl RevocationList {
 impl ClientAuthorities {
     /// Parses two PEM files, which may be empty. Lists count in both.
     pub(super) fn parse(authorities: &[u8], revoked: &[u8]) -> Result<Self, CertError> {
-        let (certificates, lists) = (
-            pem::parse_certificates(authorities)?,
-            pem::parse_revocation_lists(revoked)?,
-        );
+        let certificates = pem::parse_certificates(authorities)?;
+        let lists = pem::parse_revocation_lists(revoked)?;
         if certificates.is_empty() && !authorities.is_empty() {
             return Err(CertError::NoCertificate);
         }
@@ -87,7 +85,8 @@ impl ClientAuthorities {
         if !pem::parse_certificates(revoked)?.is_empty() {
             return Err(CertError::CertificateAmongLists);
         }
-        let (mut anchors, mut parsed) = (Vec::new(), Vec::new());
+        let mut anchors = Vec::new();
+        let mut parsed = Vec::new();
         for (number, der) in (1..).zip(&certificates) {
             let refused = |error| CertError::from_parse_error(number, &error);
             anchors.push(anchor_from_trusted_cert(der).map_err(refused)?.to_owned());
@@ -114,8 +113,10 @@ impl ClientAuthorities {
         others: &[CertificateDer<'_>],
         at: Duration,
     ) -> Result<(), Error> {
-        let (at, usage) = (UnixTime::since_unix_epoch(at), KeyUsage::client_auth());
-        let (algorithms, anchors) = (signature_algorithms().all, &self.anchors);
+        let at = UnixTime::since_unix_epoch(at);
+        let usage = KeyUsage::client_auth();
+        let algorithms = signature_algorithms().all;
+        let anchors = &self.anchors;
         let unrevoked = |path: &VerifiedPath<'_>| self.check_revocation(path);
         leaf.verify_for_usage(
             algorithms,

@@ -41,7 +41,7 @@ impl ConnectionPurpose {
     pub(super) fn of(hello: &Accepted) -> Self {
         let named = |name| {
             let mut purposes = [Self::Resume, Self::Measure].into_iter();
-            purposes.find(|it| it.protocol_name() == Some(name))
+            purposes.find(|purpose| purpose.protocol_name() == Some(name))
         };
         let hello = hello.client_hello();
         let found = hello.alpn().and_then(|mut names| names.find_map(named));
@@ -57,7 +57,8 @@ pub(super) async fn read_client_hello(
 ) -> io::Result<Accepted> {
     let mut acceptor = Acceptor::default();
     loop {
-        let read = poll_fn(|it| to_poll(acceptor.read_tls(&mut SyncIoAdapter::new(socket, it))));
+        let read =
+            poll_fn(|context| to_poll(acceptor.read_tls(&mut SyncIoAdapter::new(socket, context))));
         if read.await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }

@@ -61,7 +61,7 @@ impl AuthorityId {
         parse_certificates(pem)
             .ok()?
             .iter()
-            .find_map(|it| Self::of_certificate(it))
+            .find_map(|certificate| Self::of_certificate(certificate))
     }
 
     /// `None` unless this is the certificate of a cluster's CA.
@@ -169,7 +169,8 @@ impl Authority {
         // certificate expires.
         let old = other.filter(|_| secrets.second_key_role() == Some(SecondKeyRole::Old));
         let known = old.as_ref().unwrap_or(&first);
-        let (oldest, oldest_pem) = (known.id, known.certificate.pem());
+        let oldest = known.id;
+        let oldest_pem = known.certificate.pem();
         let pem = first.certificate.pem();
         let chain = match old {
             None => vec![first.certificate.der().clone()],
@@ -372,7 +373,8 @@ impl RenewingCertificate {
         role: CertificateRole,
         hosts: Vec<String>,
     ) -> Result<Self, IssueError> {
-        let (made, (authority, by)) = (clock::since_1970(), authorities.current());
+        let made = clock::since_1970();
+        let (authority, by) = authorities.current();
         let first = IssuedCertificate {
             issued_at: made,
             ca_version: by,

@@ -55,17 +55,21 @@ pub(super) fn certified_role(
     trusted: &TrustedAuthorities,
     chain: &[CertificateDer<'_>],
 ) -> Option<CertificateRole> {
-    let (chain, now) = (chain.split_first()?, UnixTime::now());
+    let (leaf, others) = chain.split_first()?;
+    let now = UnixTime::now();
     [CertificateRole::Server, CertificateRole::Root]
         .into_iter()
-        .find(|role| verify_chain(trusted, chain, *role, KeyUsage::client_auth(), now).is_ok())
+        .find(|role| {
+            verify_chain(trusted, leaf, others, *role, KeyUsage::client_auth(), now).is_ok()
+        })
 }
 
 /// Checks that an accepted authority signed this certificate, for this role and use. The new
 /// authority may stand between them, if the old one signed it.
 fn verify_chain(
     trusted: &TrustedAuthorities,
-    (leaf, others): (&CertificateDer<'_>, &[CertificateDer<'_>]),
+    leaf: &CertificateDer<'_>,
+    others: &[CertificateDer<'_>],
     role: CertificateRole,
     usage: KeyUsage,
     now: UnixTime,
@@ -111,9 +115,9 @@ impl ServerCertVerifier for ServerVerifier {
         let is_of_cluster = || {
             others
                 .iter()
-                .any(|it| AuthorityId::of_certificate(it).is_some())
+                .any(|certificate| AuthorityId::of_certificate(certificate).is_some())
         };
-        match verify_server_chain(&self.0, (leaf, others), KeyUsage::server_auth(), now) {
+        match verify_server_chain(&self.0, leaf, others, KeyUsage::server_auth(), now) {
             Ok(()) => Ok(ServerCertVerified::assertion()),
             Err(CertificateError::UnknownIssuer) if !is_of_cluster() => {
                 Err(Error::General(UNTRUSTED.to_owned()))
@@ -148,15 +152,18 @@ impl ServerCertVerifier for ServerVerifier {
 /// Checks the certificate of a server of the cluster, for a handshake.
 fn verify_server_chain(
     trusted: &TrustedAuthorities,
-    chain: (&CertificateDer<'_>, &[CertificateDer<'_>]),
+    leaf: &CertificateDer<'_>,
+    others: &[CertificateDer<'_>],
     usage: KeyUsage,
     now: UnixTime,
 ) -> Result<(), CertificateError> {
-    verify_chain(trusted, chain, CertificateRole::Server, usage, now).map_err(|error| match error {
-        webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
-        webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
-        webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,
-        _ => CertificateError::ApplicationVerificationFailure,
+    verify_chain(trusted, leaf, others, CertificateRole::Server, usage, now).map_err(|error| {
+        match error {
+            webpki::Error::UnknownIssuer => CertificateError::UnknownIssuer,
+            webpki::Error::InvalidSignatureForPublicKey => CertificateError::BadSignature,
+            webpki::Error::CertNotValidForName(_) => CertificateError::NotValidForName,
+            _ => CertificateError::ApplicationVerificationFailure,
+        }
     })
 }
 
@@ -189,7 +196,7 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         if self.only_servers {
-            verify_server_chain(&self.trusted, (leaf, others), KeyUsage::client_auth(), now)?;
+            verify_server_chain(&self.trusted, leaf, others, KeyUsage::client_auth(), now)?;
         }
         Ok(ClientCertVerified::assertion())
     }

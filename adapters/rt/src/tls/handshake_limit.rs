@@ -121,7 +121,11 @@ impl LifoSemaphore {
                 return LifoPermit(Some(self));
             }
             // The oldest waiters time out first. Under a lasting flood no permit reaches them.
-            while state.waiting.front().is_some_and(|it| it.is_closed()) {
+            while state
+                .waiting
+                .front()
+                .is_some_and(|waiter| waiter.is_closed())
+            {
                 state.waiting.pop_front();
             }
             state.waiting.push_back(give);

@@ -160,10 +160,8 @@ impl PeerIdentity {
         let CallerCredential::Certificate { checker, .. } = &*self.0 else {
             return std::future::pending().await;
         };
-        let (mut authorities, mut operator_certs) = (
-            checker.authorities.subscribe(),
-            checker.operator_certs.subscribe(),
-        );
+        let mut authorities = checker.authorities.subscribe();
+        let mut operator_certs = checker.operator_certs.subscribe();
         while self.user() == *user {
             let changed = select! { biased;
                 changed = authorities.changed() => changed,

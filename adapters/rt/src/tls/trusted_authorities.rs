@@ -27,7 +27,7 @@ pub fn system_ca_file() -> Option<PathBuf> {
 ///
 /// The file can't be read.
 pub fn read_trusted_authorities(named: Option<&str>) -> io::Result<Option<Vec<u8>>> {
-    if let Some(text) = named.filter(|it| it.contains("-----BEGIN")) {
+    if let Some(text) = named.filter(|text| text.contains("-----BEGIN")) {
         return Ok(Some(text.into()));
     }
     match named.map(PathBuf::from).or_else(system_ca_file) {
@@ -40,10 +40,10 @@ pub fn read_trusted_authorities(named: Option<&str>) -> io::Result<Option<Vec<u8
 fn read_certificate_store() -> Option<Vec<u8>> {
     use base64::prelude::{BASE64_STANDARD, Engine as _};
     let stored = rustls_native_certs::load_native_certs().certs;
-    let blocks = stored.iter().map(|it| {
+    let blocks = stored.iter().map(|certificate| {
         format!(
             "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
-            BASE64_STANDARD.encode(it)
+            BASE64_STANDARD.encode(certificate)
         )
     });
     (!stored.is_empty()).then(|| String::from_iter(blocks).into())

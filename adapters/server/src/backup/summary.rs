@@ -73,8 +73,10 @@ impl Backup {
 
     /// What a cluster that is restored from the backup lacks, one sentence each.
     pub fn restore_loss_warnings(&self) -> Vec<String> {
-        let (slot, machine) = (self.header.id.slot, &self.machine);
-        let (sessions, waiting) = (machine.sessions_len(), machine.tickets_len());
+        let slot = self.header.id.slot;
+        let machine = &self.machine;
+        let sessions = machine.sessions_len();
+        let waiting = machine.tickets_len();
         let mut losses = vec![
             format!(
                 "Every change after index {slot} is lost: grants, releases, values, gates, items, and changes of users."
@@ -89,7 +91,7 @@ impl Backup {
         losses.extend(
             machine
                 .describe_waiting_bookings()
-                .map(|it| format!("The waiting booking of {it} is cancelled.")),
+                .map(|booking| format!("The waiting booking of {booking} is cancelled.")),
         );
         let undecided = self.header.undecided;
         if undecided > 0 {

@@ -37,9 +37,14 @@ pub(crate) async fn show_progress(config: PublishedConfig, dialer: Dialer, regis
 
 /// The last entry that another server has applied. Zero if none answers.
 async fn fetch_peers_applied_slot(config: &PublishedConfig, dialer: &Dialer) -> u64 {
-    let (config, request) = (config.current(), HttpRequest::get("/v1/server"));
+    let config = config.current();
+    let request = HttpRequest::get("/v1/server");
     let mut last = 0;
-    for member in config.members().iter().filter(|it| it.node != config.me()) {
+    for member in config
+        .members()
+        .iter()
+        .filter(|member| member.node != config.me())
+    {
         let answer = clock::timeout(
             REQUEST_TIMEOUT,
             send_to_host(dialer, &member.http, &request),

@@ -88,14 +88,17 @@ impl Progress {
 impl fmt::Display for ByteCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {} MiB", self.label, self.done >> 20)?;
-        let percent = self.total.and_then(|it| (self.done * 100).checked_div(it));
+        let percent = self
+            .total
+            .and_then(|total| (self.done * 100).checked_div(total));
         percent.map_or(Ok(()), |percent| write!(f, ", {percent} %"))
     }
 }
 
 /// Shows `label` and the seconds that have passed, until `work` is done.
 pub async fn show_elapsed<T>(label: &str, work: impl Future<Output = T>) -> T {
-    let (mut work, began) = (pin!(work), clock::now());
+    let mut work = pin!(work);
+    let began = clock::now();
     let Some(mut line) = ProgressLine::new_if_terminal() else {
         return work.await;
     };

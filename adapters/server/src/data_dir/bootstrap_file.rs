@@ -16,7 +16,8 @@ const UNFINISHED: &str = "founding.new";
 ///
 /// The file exists but is damaged. It may have contained a promise of this server.
 pub(crate) fn load(dir: &Path) -> Result<Option<BootstrapRecord>, DiskError> {
-    let (doing, path) = ("read", dir.join(NAME));
+    let doing = "read";
+    let path = dir.join(NAME);
     match small_files::read_if_exists(&path) {
         Ok(bytes) => {
             let record = bytes.map(|bytes| BootstrapRecord::parse(&bytes));

@@ -26,7 +26,9 @@ impl KeyUsageFile {
     /// Adds the stored times to `config`. If the file is missing or damaged, no use is known.
     pub(crate) fn open(dir: &Path, config: PublishedConfig) -> Self {
         let bytes = std::fs::read(dir.join(NAME)).unwrap_or_default();
-        let content = bytes.get(8..).filter(|it| with_checksum(it) == bytes);
+        let content = bytes
+            .get(8..)
+            .filter(|content| with_checksum(content) == bytes);
         let saved = content.and_then(KeyUsage::parse).unwrap_or_default();
         config.merge_key_usage(saved.clone());
         Self {

@@ -72,7 +72,8 @@ pub(crate) fn persist_config_changes(
     save_config(&dir, published.current().shared());
     async move {
         while published.changed().await {
-            let (dir, config) = (dir.clone(), published.current());
+            let dir = dir.clone();
+            let config = published.current();
             // This fails only after a panic, which is reported.
             drop(run_blocking(move || save_config(&dir, config.shared())).await);
         }

@@ -35,7 +35,9 @@ pub(crate) fn load(dir: &Path) -> io::Result<Option<MovedCopy>> {
         ))
     };
     let bytes = small_files::read_if_exists(&path)?;
-    bytes.map(|it| parse(&it).ok_or_else(damaged)).transpose()
+    bytes
+        .map(|bytes| parse(&bytes).ok_or_else(damaged))
+        .transpose()
 }
 
 fn parse(bytes: &[u8]) -> Option<MovedCopy> {
@@ -50,7 +52,8 @@ fn parse(bytes: &[u8]) -> Option<MovedCopy> {
 }
 
 pub(crate) fn store(dir: &Path, copy: &MovedCopy) -> io::Result<()> {
-    let (node, hash) = (copy.node.get().to_le_bytes(), copy.hash.to_le_bytes());
+    let node = copy.node.get().to_le_bytes();
+    let hash = copy.hash.to_le_bytes();
     let content = [&node[..], &hash, &copy.shared.encode()].concat();
     small_files::replace_durably(dir, NAME, &with_checksum(&content))
 }

@@ -116,12 +116,12 @@ pub(crate) fn require_log_end_file(dir: &Path, opening: &DiskOpener) -> Result<(
 fn restore_snapshot(
     opening: &mut DiskOpener,
     seed: Seed,
-    form: StateScope,
+    scope: StateScope,
 ) -> Result<Option<RestoredSnapshot>, DiskError> {
     let Some(id) = opening.newest_snapshot() else {
         return Ok(None);
     };
-    let mut restore = SnapshotRestorer::new(id, Limits::default(), seed).with_scope(form);
+    let mut restore = SnapshotRestorer::new(id, Limits::default(), seed).with_scope(scope);
     let mut progress = Progress::of_bytes("Loading the snapshot", None);
     let take = |chunk: &[u8]| {
         progress.add_bytes(chunk.len());

@@ -13,7 +13,7 @@ pub(crate) fn read_or_store(dir: &Path, key_ids: &str, now: TimeOfDay) -> TimeOf
     let text = fs::read_to_string(dir.join(NAME)).unwrap_or_default();
     if let Some(ms) = text
         .strip_prefix(key_ids)
-        .and_then(|it| it.trim().parse().ok())
+        .and_then(|rest| rest.trim().parse().ok())
     {
         return TimeOfDay::from_millis(ms);
     }

@@ -120,7 +120,8 @@ impl ClusterProbe {
 /// invitation may stay in the settings after it was used, and all members may start at once. So the
 /// server starts if none answers.
 pub(super) async fn check_join_target_cluster(
-    (dir, own): (&Path, ClusterId),
+    dir: &Path,
+    own: ClusterId,
     how: &Join,
     dialer: &Dialer,
 ) -> Result<(), OtherClusterError> {
@@ -132,9 +133,10 @@ pub(super) async fn check_join_target_cluster(
         answers.extend(found.into_iter().map(|found| (name.clone(), found)));
     }
     // The founders of a group have joined at its home, whose ID changes with each restore.
-    if members_file::load_config(dir).is_some_and(|it| !it.directory().is_home()) {
-        answers
-            .retain(|(_, found)| !matches!(found, ClusterProbe::Cluster(it) if !it.succeeds(own)));
+    if members_file::load_config(dir).is_some_and(|shared| !shared.directory().is_home()) {
+        answers.retain(
+            |(_, found)| !matches!(found, ClusterProbe::Cluster(cluster) if !cluster.succeeds(own)),
+        );
     }
     match find_conflicting_cluster(own, answers) {
         None => Ok(()),
@@ -174,7 +176,8 @@ fn find_conflicting_cluster(
 /// warns of an answer that is not from the `expected` cluster. Returns whether all answers are from
 /// clusters that no restore relates to this one.
 pub(crate) async fn poll_for_successor_cluster(
-    (dialer, name): (Dialer, String),
+    dialer: Dialer,
+    name: String,
     expected: Option<ClusterId>,
     finder: DiscoveryHandle,
     status: watch::Receiver<Status>,
@@ -182,7 +185,7 @@ pub(crate) async fn poll_for_successor_cluster(
     while status.has_changed().is_ok() {
         let answers = probe_cluster_ids(dialer.clone(), name.clone()).await;
         for found in &answers {
-            if expected.is_some_and(|it| *found != ClusterProbe::Cluster(it)) {
+            if expected.is_some_and(|expected| *found != ClusterProbe::Cluster(expected)) {
                 tracing::warn!(
                     "{name}, a listed host or an address to join, has another cluster or token key than this server, so both may \
                      grant the same lock: stop the server that has the wrong data, or correct the address"
@@ -193,7 +196,9 @@ pub(crate) async fn poll_for_successor_cluster(
             }
         }
         if !answers.is_empty() {
-            return answers.iter().all(|it| it.is_foreign_to(finder.cluster()));
+            return answers
+                .iter()
+                .all(|answer| answer.is_foreign_to(finder.cluster()));
         }
         clock::sleep(ANSWER_TIMEOUT).await;
     }
@@ -205,7 +210,7 @@ async fn probe_cluster_ids(dialer: Dialer, name: String) -> Vec<ClusterProbe> {
         let dialer = dialer.clone();
         async move {
             let request = HttpRequest::get("/v1/cluster");
-            let answer = send_to_address(&dialer, (address, &name), &request);
+            let answer = send_to_address(&dialer, address, &name, &request);
             match clock::timeout(ANSWER_TIMEOUT, answer).await? {
                 Ok((_, body)) => {
                     ClusterId::from_hex(body["cluster"].as_str()?).map(ClusterProbe::Cluster)

@@ -51,8 +51,8 @@ fn read_genesis(dir: &Path) -> Result<SharedConfig, StartError> {
 
 /// Unlike the genesis, this can be read while the server runs.
 pub(super) fn last_known_config(dir: &Path) -> Result<SharedConfig, StartError> {
-    let cluster = Disk::read_owner(dir)?.map(|it| it.cluster);
-    let known = members_file::load_config(dir).filter(|it| Some(it.cluster()) == cluster);
+    let cluster = Disk::read_owner(dir)?.map(|owner| owner.cluster);
+    let known = members_file::load_config(dir).filter(|shared| Some(shared.cluster()) == cluster);
     known.map_or_else(|| read_genesis(dir), Ok)
 }
 

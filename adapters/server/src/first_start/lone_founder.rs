@@ -14,8 +14,10 @@ use tenure_host::{HostError, NodeSender};
 
 /// Whether the cluster of the data in `dir` never had another member, and expects none.
 fn is_founded_alone(dir: &Path) -> bool {
-    members_file::load_config(dir).is_some_and(|it| {
-        it.highest_node_id() == FOUNDER && it.invites().is_empty() && it.directory().is_home()
+    members_file::load_config(dir).is_some_and(|shared| {
+        shared.highest_node_id() == FOUNDER
+            && shared.invites().is_empty()
+            && shared.directory().is_home()
     })
 }
 
@@ -29,7 +31,7 @@ pub fn is_lone_founder(settings: &Settings) -> Result<bool, StartError> {
     let is_here = known
         .members()
         .iter()
-        .all(|it| it.peer == settings.member.peer);
+        .all(|member| member.peer == settings.member.peer);
     Ok(is_here && known.highest_node_id() == FOUNDER && known.directory().is_empty())
 }
 

@@ -46,7 +46,8 @@ impl SystemdSocket {
 
     /// Sends each state, until the server stops.
     pub(super) async fn send_states(self, mut states: watch::Receiver<ServerState>) {
-        let (mut has_started, mut has_failed) = (false, false);
+        let mut has_started = false;
+        let mut has_failed = false;
         let mut delivered = String::new();
         loop {
             let state = states.borrow_and_update().clone();

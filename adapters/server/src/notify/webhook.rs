@@ -58,7 +58,8 @@ impl WebhookPoster {
 
     /// Posts each state, until the server stops.
     pub(super) async fn post_states(mut self, mut states: watch::Receiver<ServerState>) {
-        let (member, every) = (self.member.clone(), self.interval);
+        let member = self.member.clone();
+        let every = self.interval;
         let body_of = |state: &ServerState| WebhookBody::from_state(state, &member, every);
         loop {
             let state = states.borrow_and_update().clone();

@@ -28,15 +28,17 @@ impl TimedMesh {
     pub(crate) fn new(mesh: Mesh, config: PublishedConfig, registry: &Registry) -> Self {
         let help = "Time since this server received a ping from a `member`, or else since its own start; 0 for itself. Above 1 s, that member is down or cut off.";
         let gauges = GaugeVec::new(Opts::new(SILENCE_METRIC, help), &["member"]).expect(VALID);
-        let (pinged_at, started_at) = (Arc::default(), clock::now());
+        let pinged_at = Arc::default();
+        let started_at = clock::now();
         let timed = Self {
             mesh,
             pinged_at: Arc::clone(&pinged_at),
         };
         let exported = Mutex::new(Vec::new());
         register_on_scrape(registry, vec![Box::new(gauges.clone())], move || {
-            let (config, mut exported) = (config.current(), lock(&exported));
-            let members: Vec<NodeId> = config.members().iter().map(|it| it.node).collect();
+            let config = config.current();
+            let mut exported = lock(&exported);
+            let members: Vec<NodeId> = config.members().iter().map(|member| member.node).collect();
             // A reset at each scrape would hide the series from a concurrent one.
             if *exported != members {
                 gauges.reset();

@@ -13,14 +13,14 @@ pub(super) fn resolve(
     let mut resolved: Vec<IssuerSettings> = Vec::new();
     for issuer in written {
         let url = trim_pasted_value(&issuer.url);
-        if !url.starts_with("https://") || resolved.iter().any(|it| it.is_for(url)) {
+        if !url.starts_with("https://") || resolved.iter().any(|issuer| issuer.is_for(url)) {
             return Err(
                 "issuer: each needs a `url` of its own that begins with https://".to_owned(),
             );
         }
         let file = |name, path: Option<&Path>| {
             let path = path
-                .map(|it| resolve_path_field(folder, name, it))
+                .map(|path| resolve_path_field(folder, name, path))
                 .transpose();
             path.map_err(|reason| format!("issuer: {reason}"))
         };

@@ -22,8 +22,8 @@ pub fn is_own_address(address: &str) -> bool {
 pub fn bind_for_loopback_name(address: &str) -> Option<IpAddr> {
     Address::parse(address)
         .ok()
-        .filter(|it| !it.is_loopback())?;
-    match resolve(address).filter(|it| it.ip().is_loopback())? {
+        .filter(|parsed| !parsed.is_loopback())?;
+    match resolve(address).filter(|parsed| parsed.ip().is_loopback())? {
         SocketAddr::V4(_) => Some(Ipv4Addr::UNSPECIFIED.into()),
         SocketAddr::V6(_) => Some(Ipv6Addr::UNSPECIFIED.into()),
     }
@@ -31,7 +31,7 @@ pub fn bind_for_loopback_name(address: &str) -> Option<IpAddr> {
 
 /// The number of the only member on this machine. `path` is for error messages.
 pub(super) fn find_own_id(members: &[Member], path: &Path) -> Result<u64, SettingsError> {
-    let mut own = members.iter().filter(|it| is_own_address(&it.peer));
+    let mut own = members.iter().filter(|member| is_own_address(&member.peer));
     let error = |cause: &str| {
         let advice = "correct the list, or set `id` to this server's number in it";
         SettingsError::new(path, format!("{cause}, and `id` is missing: {advice}"))

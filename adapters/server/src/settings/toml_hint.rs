@@ -19,7 +19,8 @@ pub fn suggest_character(text: &str, at: usize) -> Option<&'static str> {
 
 /// The likely correction, if there is one. `at` is the position of the error.
 pub(super) fn suggest_correction(message: &str, text: &str, at: usize) -> Option<String> {
-    let (before, line) = (text.get(..at).unwrap_or_default(), line_at(text, at));
+    let before = text.get(..at).unwrap_or_default();
+    let line = line_at(text, at);
     if let Some(hint) = suggest_character(text, at) {
         return Some(hint.to_owned());
     }

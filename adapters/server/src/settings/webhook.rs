@@ -80,7 +80,7 @@ impl WebhookFile {
     /// Checks the fields. Relative paths start at `folder`.
     pub(super) fn to_webhook(&self, folder: &Path) -> Result<Webhook, String> {
         let file = |name, path: Option<&Path>| {
-            path.map(|it| resolve_path_field(folder, name, it))
+            path.map(|path| resolve_path_field(folder, name, path))
                 .transpose()
         };
         let webhook = || {

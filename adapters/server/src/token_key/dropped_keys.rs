@@ -38,7 +38,7 @@ fn update(dir: &Path, secrets: &Secrets) -> io::Result<()> {
     if secrets.second_key_role() == Some(SecondKeyRole::Old) {
         ids.reverse();
     }
-    let is_used = |id: &str| ids.iter().any(|it| it == id);
+    let is_used = |id: &str| ids.iter().any(|known| known == id);
     let mut after = BTreeSet::from_iter(before.iter().map(|line| match line.split_once('+') {
         Some((old, new)) if is_used(new) && !is_used(old) => old.to_owned(),
         _ => line.clone(),

@@ -130,7 +130,7 @@ impl KeyRotation {
         }
         let is_refused = !complaint.is_empty() && self.last_read.as_ref() != Some(&self.secrets);
         self.keyring
-            .send_modify(|it| it.is_file_refused = is_refused);
+            .send_modify(|keyring| keyring.is_file_refused = is_refused);
         self.last_problem = complaint;
         self.count_old_key_uses().await
     }
@@ -188,8 +188,11 @@ impl KeyRotation {
         if self.is_agreed {
             return String::new();
         }
-        let (config, ours) = (self.config.current(), token_key::key_id(&self.secrets));
-        let (mut all_sign, mut is_agreed, mut others_keys) = (true, true, Vec::new());
+        let config = self.config.current();
+        let ours = token_key::key_id(&self.secrets);
+        let mut all_sign = true;
+        let mut is_agreed = true;
+        let mut others_keys = Vec::new();
         for (other, theirs) in fetch_peer_key_ids(&config, &self.security.dialer()).await {
             all_sign &= theirs.as_deref().map(token_key::signing_key_id)
                 == Some(token_key::signing_key_id(&ours));
@@ -245,8 +248,10 @@ impl KeyRotation {
 /// Whether `next` is from an earlier step of the rotation than `now`. With it, this server would
 /// refuse tokens that others compute, or accept a key that was dropped.
 fn is_earlier_rotation_step(now: &Secrets, next: &Secrets) -> bool {
-    let (before, after) = (now.token_key(), next.token_key());
-    let (second, next_second) = (token_key::second_key(now), token_key::second_key(next));
+    let before = now.token_key();
+    let after = next.token_key();
+    let second = token_key::second_key(now);
+    let next_second = token_key::second_key(next);
     if before == after {
         return next.second_key_role() == Some(SecondKeyRole::Old) && second != next_second;
     }
@@ -269,7 +274,7 @@ async fn has_applied_all_decided(sender: &NodeSender) -> Result<bool, Stopped> {
         claimant: None,
         timing: RequestTiming::default(),
         on_behalf_of: None,
-        ask: Query::Config.into_request(false),
+        body: Query::Config.into_request(false),
     };
     conn.submit(1, request).await;
     let reply = reply_rx.await.map_err(|_| Stopped);

@@ -20,7 +20,8 @@ pub(super) async fn fetch_peer_key_ids(
     let others = config.members().iter();
     let others = others.filter(|member| member.node != config.me());
     let tasks = others.map(|member| {
-        let (dialer, http) = (dialer.clone(), member.http.clone());
+        let dialer = dialer.clone();
+        let http = member.http.clone();
         let id = spawn(async move {
             let address = resolve(&http).await.ok()?;
             token_key::fetch_server_key_id(&dialer, address, &http).await
@@ -56,7 +57,8 @@ pub(crate) async fn has_missed_rotation_steps(
 }
 
 fn is_key_in_minority(ours: &str, theirs: impl Iterator<Item = String>) -> bool {
-    let (mut agree, mut differ) = (1, 0);
+    let mut agree = 1;
+    let mut differ = 0;
     for theirs in theirs.filter(|theirs| has_common_key(theirs, ours)) {
         let is_understood = has_common_key(token_key::signing_key_id(&theirs), ours)
             && has_common_key(token_key::signing_key_id(ours), &theirs);

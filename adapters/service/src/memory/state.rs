@@ -55,7 +55,8 @@ impl InProcessState {
     ) -> Result<Answer, &'static str> {
         let command = self.build_command(operation);
         command.check()?;
-        let (mut answer, mut after) = (None, Vec::new());
+        let mut answer = None;
+        let mut after = Vec::new();
         for event in self.apply_commands(&[log_codec::encode(&command)]) {
             match event {
                 Event::Answered {
@@ -152,6 +153,8 @@ impl InProcessState {
 
 /// Releases a grant that its caller did not get.
 pub(super) fn release_operation(grant: &Grant) -> Operation {
-    let (key, fence, all) = (grant.key().clone(), grant.fence, true);
+    let key = grant.key().clone();
+    let fence = grant.fence;
+    let all = true;
     Operation::Release { key, fence, all }
 }

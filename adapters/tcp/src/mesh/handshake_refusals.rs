@@ -120,10 +120,8 @@ impl MeshState {
     ) {
         let name = peer.map(|peer| format!("server {peer}"));
         let name = name.as_deref().unwrap_or("an unknown server");
-        let (own, other) = (
-            self.published.current().cluster(),
-            foreign_cluster_id(ended),
-        );
+        let own = self.published.current().cluster();
+        let other = foreign_cluster_id(ended);
         if let Some(successor) = other.filter(|other| other.succeeds(own)) {
             return self
                 .sender

@@ -37,7 +37,8 @@ impl PeersFile {
             return Ok(());
         }
         let mut store = Arc::clone(&self.store).lock_owned().await;
-        let (known, stored) = (known(), Arc::clone(&self.stored));
+        let known = known();
+        let stored = Arc::clone(&self.stored);
         if !self.is_unrecorded(peer, &known) {
             return Ok(());
         }

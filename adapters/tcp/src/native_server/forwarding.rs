@@ -86,7 +86,7 @@ impl Tunnel {
         let begin = |stream| send_prologue(stream, handover, &client, directory.servers_of(group));
         let connected = server
             .groups
-            .connect((&config, group), |it| &it.client, begin);
+            .connect(&config, group, |member| &member.client, begin);
         let ((owner, received), permit) = connected.await?;
         Ok(Self {
             owner,

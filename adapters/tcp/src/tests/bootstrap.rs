@@ -61,7 +61,8 @@ async fn start_founding() -> (FoundingServer, Listener) {
     let (reports, waits) = watch::channel(String::new());
     let end = spawn(async move {
         bootstrap_cluster(
-            (&own, Dialer::PLAIN),
+            &own,
+            Dialer::PLAIN,
             bootstrap,
             |_: &BootstrapRecord| Ok(()),
             &reports,

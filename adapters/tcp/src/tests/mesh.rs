@@ -119,21 +119,29 @@ fn start(config: &Config, listener: Listener, incarnation: u64) -> Server {
 }
 
 fn start_with(config: &Config, listener: Listener, incarnation: u64, store: StorePeers) -> Server {
-    start_with_dialer(Dialer::PLAIN, config, listener, (incarnation, store))
+    start_with_dialer(Dialer::PLAIN, config, listener, incarnation, store)
 }
 
 fn start_with_dialer(
     dialer: Dialer,
     config: &Config,
     listener: Listener,
-    (incarnation, store): (u64, StorePeers),
+    incarnation: u64,
+    store: StorePeers,
 ) -> Server {
     let (sender, inbox) = NodeSender::new();
     let handshake = PeerHandshake::new(config.clone(), Incarnation::new(incarnation), Boot::new(1));
     let (publisher, published) = config_channel(config.clone());
     let contacts = PeerAddresses::default();
-    let at = (contacts, dialer);
-    let mesh = Mesh::start(at, published, handshake, store, listener, sender.clone());
+    let mesh = Mesh::start(
+        contacts,
+        dialer,
+        published,
+        handshake,
+        store,
+        listener,
+        sender.clone(),
+    );
     let events = Arc::<Mutex<Vec<String>>>::default();
     let options = HostOptions {
         me: config.me(),
@@ -450,8 +458,8 @@ fn a_server_that_was_removed_while_it_was_away_hears_of_it() {
         let leave = Change::Remove {
             node: NodeId::new(1),
         };
-        let mark = shared.version().change;
-        let shared = shared.apply(Slot::new(3), ClusterTime::ZERO, "", mark, &leave);
+        let config_version = shared.version().change;
+        let shared = shared.apply(Slot::new(3), ClusterTime::ZERO, "", config_version, &leave);
         let shared = shared.expect("it fits");
         let seen_by = |me| {
             let membership = shared.membership();

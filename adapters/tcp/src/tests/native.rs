@@ -43,7 +43,7 @@ struct Script {
 impl NodeInterface for Script {
     fn step(&mut self, _: HostTime, input: Input, out: &mut Vec<Output>) {
         match input {
-            Input::Request { tag, request } if request.ask == ClientRequest::Servers => {
+            Input::Request { tag, request } if request.body == ClientRequest::Servers => {
                 let reply = Reply::Read(
                     LogPoint {
                         slot: Slot::new(7),
@@ -57,7 +57,7 @@ impl NodeInterface for Script {
                 );
                 out.push(Output::Reply { tag, reply });
             }
-            Input::Request { tag, request } if request.ask == ClientRequest::Me => {
+            Input::Request { tag, request } if request.body == ClientRequest::Me => {
                 let reply = match request.principal {
                     Principal::Key(hash) if hash != KeyHash::of(API_KEY) => {
                         Reply::Failed(Failure::Unauthenticated(Unauthenticated::UnknownKey))
@@ -103,11 +103,12 @@ struct Server {
 }
 
 async fn start() -> Server {
-    serve(listen().await, Duration::from_secs(10)).await
+    let (listener, address) = listen().await;
+    serve(listener, address, Duration::from_secs(10)).await
 }
 
 /// A server whose clients must authenticate within `timeout`.
-async fn serve((listener, address): (Listener, String), timeout: Duration) -> Server {
+async fn serve(listener: Listener, address: String, timeout: Duration) -> Server {
     let me = NodeId::new(1);
     let member = Member {
         node: me,
@@ -316,7 +317,7 @@ async fn secure(
     let (listener, address) = listen().await;
     let tls = TlsAcceptor::new(&me, &certs, Port::Clients);
     let listener = listener.with_tls(Some(tls));
-    (serve((listener, address), timeout).await, certs)
+    (serve(listener, address, timeout).await, certs)
 }
 
 /// Connects to a server of `ours` with a certificate of `owner`, or without one.

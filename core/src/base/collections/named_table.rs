@@ -38,10 +38,9 @@ fn name_hash<T: NamedRecord>(hasher: NameHasher, record: &T) -> Option<u64> {
     Some(T::hash(hasher, zone, name))
 }
 
-/// Compares the zones and names of two records of a kind that is listed.
-fn compare_names<T: NamedRecord>(a: (ZoneId, &T::Name), b: (ZoneId, &T::Name)) -> Ordering {
-    let by_name = || T::ORDER.map_or(Ordering::Equal, |order| order(a.1, b.1));
-    a.0.cmp(&b.0).then_with(by_name)
+/// The order of two names in a zone.
+fn compare_names<T: NamedRecord>(name: &T::Name, other: &T::Name) -> Ordering {
+    T::ORDER.map_or(Ordering::Equal, |order| order(name, other))
 }
 
 /// A table with an index of the records' names, and with timers for some of the records.
@@ -127,10 +126,17 @@ impl<T: NamedRecord> NamedTable<T> {
 
     fn seek(&self, zone: ZoneId, from: Bound<&T::Name>) -> IndexPosition {
         self.sorted.seek(|at| {
-            self.table.at(at).name().is_some_and(|own| match from {
-                Bound::Included(name) => compare_names::<T>(own, (zone, name)).is_lt(),
-                Bound::Excluded(name) => compare_names::<T>(own, (zone, name)).is_le(),
-                Bound::Unbounded => own.0 < zone,
+            self.table.at(at).name().is_some_and(|(own_zone, own)| {
+                let order = |name| {
+                    own_zone
+                        .cmp(&zone)
+                        .then_with(|| compare_names::<T>(own, name))
+                };
+                match from {
+                    Bound::Included(name) => order(name).is_lt(),
+                    Bound::Excluded(name) => order(name).is_le(),
+                    Bound::Unbounded => own_zone < zone,
+                }
             })
         })
     }
@@ -146,7 +152,10 @@ impl<T: NamedRecord> NamedTable<T> {
         let all = self.table.iter().take_while(|_| T::ORDER.is_some());
         let all = all.filter_map(|(at, record)| Some((record.name()?, at)));
         let mut all: Vec<_> = all.collect();
-        all.sort_unstable_by(|a, b| compare_names::<T>(a.0, b.0));
+        all.sort_unstable_by(|((zone, name), _), ((other_zone, other), _)| {
+            zone.cmp(other_zone)
+                .then_with(|| compare_names::<T>(name, other))
+        });
         all.into_iter().map(|(_, at)| at).collect()
     }
 
@@ -154,7 +163,8 @@ impl<T: NamedRecord> NamedTable<T> {
         let name = name_hash(self.hasher, &record);
         let at = self.table.insert(record);
         if let Some(name) = name {
-            let (table, hasher) = (&self.table, self.hasher);
+            let table = &self.table;
+            let hasher = self.hasher;
             let rehash = |at| name_hash(hasher, table.at(at)).unwrap_or_default();
             self.index.insert(name, at, rehash);
         }
@@ -200,7 +210,8 @@ impl<T: NamedRecord> NamedTable<T> {
     /// Builds the indexes after a snapshot was read. Returns whether all names are different.
     #[must_use]
     pub(crate) fn rebuild_index(&mut self) -> bool {
-        let (table, hasher) = (&self.table, self.hasher);
+        let table = &self.table;
+        let hasher = self.hasher;
         let name = |record: &T| name_hash(hasher, record);
         let index = HashIndex::from_table(table, name, |a, b| a.name() == b.name());
         let is_sound = index.is_some();
@@ -215,8 +226,11 @@ impl<T: NamedRecord> NamedTable<T> {
         let names = || all().filter_map(|at| self.table.try_at(at)?.name());
         let listed = self.iter().take_while(|_| T::ORDER.is_some());
         let listed = listed.filter_map(|(_, record)| record.name()).count();
-        names().is_sorted_by(|a, b| compare_names::<T>(*a, *b).is_lt())
-            && names().count() == listed
+        names().is_sorted_by(|(zone, name), (next_zone, next)| {
+            zone.cmp(next_zone)
+                .then_with(|| compare_names::<T>(name, next))
+                .is_lt()
+        }) && names().count() == listed
             && all().count() == listed
     }
 

@@ -247,7 +247,7 @@ impl<T: Clone> Table<T> {
     /// Starts a sweep: [`Self::sweep_next_group`] will return what is in the table now. Returns the
     /// number of groups.
     pub(crate) fn begin_sweep(&mut self, kind: SweepKind) -> usize {
-        let is_first = self.sweeps.iter().all(|it| it.kind != kind);
+        let is_first = self.sweeps.iter().all(|sweep| sweep.kind != kind);
         assert!(is_first, "one sweep at a time");
         let mut groups = (0..self.pages.len()).rev();
         let last = groups.find(|group| self.free.used_mask(*group) != 0);
@@ -263,7 +263,7 @@ impl<T: Clone> Table<T> {
 
     /// Ends a sweep, if it runs.
     pub(crate) fn end_sweep(&mut self, kind: SweepKind) {
-        self.sweeps.retain(|it| it.kind != kind);
+        self.sweeps.retain(|sweep| sweep.kind != kind);
     }
 
     /// Passes the records of the next group of 64 slots to `give`, as they were when the sweep
@@ -273,7 +273,7 @@ impl<T: Clone> Table<T> {
         kind: SweepKind,
         mut give: impl FnMut(Ref<T>, &T),
     ) -> Option<u64> {
-        let sweep = self.sweeps.iter_mut().find(|it| it.kind == kind)?;
+        let sweep = self.sweeps.iter_mut().find(|sweep| sweep.kind == kind)?;
         if sweep.next == sweep.end {
             assert!(sweep.old.is_empty(), "every old image was handed out");
             self.end_sweep(kind);

@@ -119,7 +119,7 @@ impl<V> SequenceMap<V> {
     }
 
     fn drop_first_gap(&mut self) {
-        while self.ring.pop_front_if(|it| it.is_none()).is_some() {
+        while self.ring.pop_front_if(|entry| entry.is_none()).is_some() {
             self.first = self.first.saturating_add(1);
         }
     }
@@ -143,10 +143,13 @@ impl<V> SequenceMap<V> {
 
     /// The numbers from `from` on, with their values.
     pub fn iter_from(&self, from: u64) -> impl Iterator<Item = (u64, &V)> {
-        let older = self.older.range(from..).map(|(number, it)| (*number, it));
+        let older = self
+            .older
+            .range(from..)
+            .map(|(number, value)| (*number, value));
         let skipped = self.offset_of(from).unwrap_or(0).min(self.ring.len());
         let ring = (from.max(self.first)..=u64::MAX).zip(self.ring.range(skipped..));
-        let ring = ring.filter_map(|(number, it)| Some((number, it.as_ref()?)));
+        let ring = ring.filter_map(|(number, entry)| Some((number, entry.as_ref()?)));
         older.chain(ring).inspect(|_| self.visits.add(1))
     }
 
@@ -162,9 +165,12 @@ impl<V> SequenceMap<V> {
 
     /// All numbers, with their values for a change.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = (u64, &mut V)> {
-        let older = self.older.iter_mut().map(|(number, it)| (*number, it));
+        let older = self
+            .older
+            .iter_mut()
+            .map(|(number, value)| (*number, value));
         let ring = (self.first..=u64::MAX).zip(&mut self.ring);
-        let ring = ring.filter_map(|(number, it)| Some((number, it.as_mut()?)));
+        let ring = ring.filter_map(|(number, entry)| Some((number, entry.as_mut()?)));
         older.chain(ring).inspect(|_| self.visits.add(1))
     }
 

@@ -137,7 +137,7 @@ fn check_host(host: &str) -> Result<(), AddressError> {
     if !host.chars().all(is_of_host) || host.chars().all(|letter| letter == '.') {
         return Err(AddressError::Host);
     }
-    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|it| it.is_ascii_digit());
+    let is_number = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     let is_of_four = host.split('.').count() == 4 && host.split('.').all(is_number);
     match is_of_four && host.parse::<Ipv4Addr>().is_err() {
         true => Err(AddressError::Ip),

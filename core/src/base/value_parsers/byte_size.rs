@@ -9,7 +9,8 @@ const PREFIXES: [char; 4] = ['k', 'm', 'g', 't'];
 pub fn parse_byte_size(text: &str) -> Option<u64> {
     let text = trim_pasted_value(text).to_ascii_lowercase();
     let unit = text.trim_start_matches(|letter: char| letter.is_ascii_digit() || letter == '.');
-    let (number, unit) = (text.strip_suffix(unit)?, unit.trim_start());
+    let number = text.strip_suffix(unit)?;
+    let unit = unit.trim_start();
     let power = |(power, prefix)| Some((power, unit.strip_prefix(prefix)?));
     let scale: u64 = match (1..).zip(PREFIXES).find_map(power) {
         Some((power, "" | "i" | "ib")) => 1024_u64.pow(power),

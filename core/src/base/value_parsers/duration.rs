@@ -54,7 +54,8 @@ impl ParsedDuration {
     /// counts milliseconds.
     pub fn parse(text: &str) -> Result<Self, DurationError> {
         let mut rest = trim_pasted_value(text);
-        let (mut ms, mut has_unit) = (0_u64, false);
+        let mut ms = 0_u64;
+        let mut has_unit = false;
         loop {
             let (number, behind) =
                 split_leading(rest, |letter| letter.is_ascii_digit() || letter == '.');

@@ -14,7 +14,8 @@ impl Client {
     pub(in crate::client) fn adopt_resumed_grants(
         &mut self,
         sent: HostTime,
-        (of, tokens): (&SessionContents, &[Token]),
+        of: &SessionContents,
+        tokens: &[Token],
     ) {
         if !self.is_resuming() {
             return;

@@ -40,7 +40,7 @@ fn a_release_comes_to_a_server_though_its_user_left_before_there_was_one() {
     assert!(!world.client.is_idle());
     world.advance(600_000);
     make_reachable(&mut world);
-    assert!(is_release(&world.answer(&released()).ask));
+    assert!(is_release(&world.answer(&released()).body));
     assert!(world.client.is_idle());
 }
 
@@ -58,7 +58,7 @@ fn a_release_continues_after_its_caller_got_a_timeout() {
     world.advance(1_000);
     world.answer(&Reply::Failed(Failure::NoQuorum));
     world.advance(1_000);
-    assert!(is_release(&world.answer(&released()).ask));
+    assert!(is_release(&world.answer(&released()).body));
     assert!(world.client.is_idle());
 }
 
@@ -97,7 +97,7 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     let requests: Vec<ClientRequest> = world
         .requests
         .iter()
-        .map(|requests| requests.request.ask.clone())
+        .map(|requests| requests.request.body.clone())
         .collect();
     assert_eq!(
         requests,
@@ -109,9 +109,9 @@ fn a_session_that_was_closed_while_no_server_was_there_is_closed_later() {
     world.call(acquire(Lifetime::Session, 0));
     assert_eq!(world.requests.len(), 1);
     world.answer(&decided(Answer::SessionClosed { session }, None));
-    let requests = world.answer(&opened()).ask;
+    let requests = world.answer(&opened()).body;
     assert!(matches!(requests, ClientRequest::OpenSession { .. }));
-    assert!(is_claim(&world.requests[0].request.ask));
+    assert!(is_claim(&world.requests[0].request.body));
     world.advance(3_400);
     let is_keep_alive =
         |request: &ClientRequest| matches!(request, ClientRequest::KeepAlive { .. });
@@ -154,7 +154,7 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
             seq_of(&first),
             "the same request"
         );
-        let ClientRequest::Acquire(settled) = &claims[0].request.ask else {
+        let ClientRequest::Acquire(settled) = &claims[0].request.body else {
             panic!("a claim")
         };
         assert_eq!(settled.wait_ms, 0, "the retry must not be queued");
@@ -162,7 +162,7 @@ fn after_an_outage_a_claim_that_was_given_up_is_settled_before_the_next_one() {
         world.reply(number, &granted_in_session(life));
         world.requests.remove(0); // the claim itself
         for case in ["at once", "also on the next connection"] {
-            let requests = world.requests.iter().map(|one| &one.request.ask);
+            let requests = world.requests.iter().map(|one| &one.request.body);
             let requests: Vec<&ClientRequest> = requests.collect();
             let release = requests.iter().position(|request| is_release(request));
             let claim = requests
@@ -197,7 +197,7 @@ fn a_wait_in_a_session_is_ended_by_the_session() {
     world.reply(claim, &queued());
     world.step(Input::Abandon { call });
     let cancel = world.requests.remove(0).request;
-    assert_eq!(cancel.ask, ClientRequest::Cancel { ticket: TICKET });
+    assert_eq!(cancel.body, ClientRequest::Cancel { ticket: TICKET });
     assert_eq!(seq_of(&cancel.client), 2);
 }
 
@@ -252,7 +252,7 @@ fn as_many_waits_as_a_session_can_have_are_all_ended() {
     let mut ended = 0;
     while !world.requests.is_empty() {
         let incoming = world.requests.remove(0);
-        let ClientRequest::Cancel { ticket } = incoming.request.ask else {
+        let ClientRequest::Cancel { ticket } = incoming.request.body else {
             panic!("{incoming:?}")
         };
         let of = usize::try_from(ticket.get()).unwrap();
@@ -285,11 +285,11 @@ fn a_conversion_that_was_given_up_is_known_in_the_end() {
         ..grant(Lifetime::Static)
     };
     let request = world.answer(&decided(Answer::Granted(became), Some(TOKEN)));
-    assert!(matches!(request.ask, ClientRequest::Convert(_)));
+    assert!(matches!(request.body, ClientRequest::Convert(_)));
     let fences = world
         .requests
         .iter()
-        .map(|request| match &request.request.ask {
+        .map(|request| match &request.request.body {
             ClientRequest::Release { proof, .. } => proof.fence.get(),
             other => panic!("{other:?}"),
         });

@@ -67,7 +67,7 @@ fn a_connection_counts_once_it_has_kept_the_session_alive() {
     let mut world = holder();
     world.fail_over();
     let resumed = world.answer(&Reply::Resumed);
-    assert!(matches!(resumed.ask, ClientRequest::Resume { .. }));
+    assert!(matches!(resumed.body, ClientRequest::Resume { .. }));
     world.advance(1_000);
     assert!(world.validity_ms().unwrap() < 1_000);
     world.answer(&kept_alive());

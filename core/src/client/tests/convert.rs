@@ -55,7 +55,7 @@ fn more_is_believed_as_long_as_the_old_grant_was() {
         bound: None,
         wait_ms: 60_000,
     });
-    assert_eq!(request.ask, expected);
+    assert_eq!(request.body, expected);
     assert!(
         matches!(request.client, command::RetryIdentity::Key(_)),
         "a retry is known"
@@ -67,7 +67,7 @@ fn more_is_believed_as_long_as_the_old_grant_was() {
     assert_eq!(until.since(world.now).as_millis(), 9_988);
     // The new grant is renewed with its own token.
     world.advance(2_000);
-    assert!(is_for_new_grant(&world.requests[0].request.ask));
+    assert!(is_for_new_grant(&world.requests[0].request.body));
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn an_unanswered_conversion_loses_the_lock() {
     );
     advance_kept_alive(&mut world, 30);
     assert!(world.take_outputs().contains(&lost(Loss::Converted)));
-    let requests = world.requests.iter().map(|incoming| &incoming.request.ask);
+    let requests = world.requests.iter().map(|incoming| &incoming.request.body);
     let is_it = |request: &ClientRequest| matches!(request, ClientRequest::Release { proof, .. } if proof.fence == FENCE);
     assert_eq!(requests.filter(|request| is_it(request)).count(), 1);
 }
@@ -239,7 +239,7 @@ fn a_client_that_abandoned_a_completed_conversion_has_lost_the_lock() {
     world.step(Input::Abandon { call });
     world.answer(&converted());
     assert_eq!(world.take_outputs(), [lost(Loss::Converted)]);
-    assert!(is_for_new_grant(&world.requests[0].request.ask));
+    assert!(is_for_new_grant(&world.requests[0].request.body));
 }
 
 #[test]
@@ -250,7 +250,7 @@ fn what_is_given_back_meanwhile_is_given_back_as_it_became() {
     world.answer(&converted());
     let result = Err(Failed::TooLate);
     assert_eq!(world.take_outputs(), [Output::Answer { call, result }]);
-    assert!(is_for_new_grant(&world.requests[1].request.ask));
+    assert!(is_for_new_grant(&world.requests[1].request.body));
 }
 
 #[test]
@@ -282,7 +282,7 @@ fn what_is_converted_by_its_proof_is_not_believed_in() {
         !world
             .requests
             .iter()
-            .any(|sent| is_for_new_grant(&sent.request.ask))
+            .any(|sent| is_for_new_grant(&sent.request.body))
     );
 
     let mut world = holder();
@@ -307,5 +307,5 @@ fn a_conversion_whose_caller_left_is_released() {
     world.step(Input::Abandon { call });
     world.answer(&converted());
     world.advance(0);
-    assert!(is_for_new_grant(&world.requests[0].request.ask));
+    assert!(is_for_new_grant(&world.requests[0].request.body));
 }

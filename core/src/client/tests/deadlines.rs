@@ -107,7 +107,7 @@ fn a_claim_that_was_sent_keeps_its_identity_and_its_first_time() {
         world.answer_keep_alives();
         let claims = world.open_requests(is_claim);
         let of_abandoned = world.requests.pop().unwrap();
-        let settled = match is_claim(&of_abandoned.request.ask) {
+        let settled = match is_claim(&of_abandoned.request.body) {
             true => refused(Refusal::Cancelled),
             false => withdrawals::withdrawn(),
         };
@@ -151,7 +151,7 @@ fn a_wait_ends_with_the_timeout_and_its_verdict_gets_another_second() {
     let call = world.call(acquire_within(5_000));
     world.advance(2_000);
     world.fail_over();
-    let ClientRequest::Acquire(claim) = world.answer(&queued()).ask else {
+    let ClientRequest::Acquire(claim) = world.answer(&queued()).body else {
         panic!("it is a claim")
     };
     assert_eq!(claim.wait_ms, 3_000);
@@ -172,7 +172,7 @@ fn only_the_longest_wait_falls_back_to_a_day_and_stays_the_same_request() {
     let first = world.answer(&too_long);
     let second = world.answer(&too_long);
     assert_eq!(second.client, first.client);
-    assert!(matches!(second.ask, ClientRequest::Acquire(it) if it.wait_ms == SHORT_WAIT_MS_MAX));
+    assert!(matches!(second.body, ClientRequest::Acquire(it) if it.wait_ms == SHORT_WAIT_MS_MAX));
     assert!(failure_of(&world, call).is_some());
 
     let call = world.call(acquire(LEASE, WAIT_MS_MAX - 1));

@@ -51,7 +51,7 @@ fn every_renewal_is_a_request_of_its_own() {
     world.answer(&granted(LEASE));
     world.advance(4_000);
     assert!(matches!(
-        world.requests[0].request.ask,
+        world.requests[0].request.body,
         ClientRequest::Renew { .. }
     ));
     assert_eq!(
@@ -112,7 +112,7 @@ fn a_lock_with_a_delay_is_given_back_when_that_is_over() {
     world.advance(11_987);
     assert!(world.client.valid_until(FENCE).is_some());
     let gives_back = |world: &World| {
-        let mut requests = world.requests.iter().map(|requests| &requests.request.ask);
+        let mut requests = world.requests.iter().map(|requests| &requests.request.body);
         requests.any(|request| matches!(request, ClientRequest::Release { .. }))
     };
     world.advance(5_000);
@@ -144,7 +144,7 @@ fn the_user_is_warned_then_told_and_the_lock_given_back() {
     world.unreachable = false;
     world.advance(3_000);
     assert!(
-        matches!(&world.requests[0].request.ask, ClientRequest::Release { proof, all: true } if proof.fence == FENCE)
+        matches!(&world.requests[0].request.body, ClientRequest::Release { proof, all: true } if proof.fence == FENCE)
     );
 }
 
@@ -215,7 +215,7 @@ fn a_sessions_grants_live_by_the_send_of_its_last_answered_keep_alive() {
     assert_eq!(world.validity_ms(), Some(9_990));
     world.advance(3_334);
     assert!(matches!(
-        world.requests[0].request.ask,
+        world.requests[0].request.body,
         ClientRequest::KeepAlive { .. }
     ));
     world.advance(1_000);
@@ -280,7 +280,7 @@ fn a_client_that_takes_a_grant_names_the_request_so_that_a_retry_is_recognized()
     };
     let call = world.call(ClientCall::Request(ClientRequest::Force(force.clone())));
     let request = world.requests[0].request.clone();
-    assert_eq!(request.ask, ClientRequest::Force(force));
+    assert_eq!(request.body, ClientRequest::Force(force));
     assert!(matches!(request.client, command::RetryIdentity::Key(_)));
     world.advance(1_000);
     world.fail_over();
@@ -324,7 +324,7 @@ fn a_keep_alive_that_is_not_answered_is_sent_again_elsewhere_and_counts_anew() {
     assert_eq!(world.servers.len(), 2);
     let resumed = world.answer(&Reply::Resumed);
     let (session, secret) = (SESSION, SECRET);
-    assert_eq!(resumed.ask, ClientRequest::Resume { session, secret });
+    assert_eq!(resumed.body, ClientRequest::Resume { session, secret });
     world.answer(&kept_alive());
     let validity_ms = world.validity_ms().unwrap();
     assert!((9_950..=9_990).contains(&validity_ms), "{validity_ms}");
@@ -347,7 +347,7 @@ fn a_session_grant_is_handed_out_only_while_the_session_is_believed_in() {
     let claim = world
         .requests
         .iter()
-        .position(|one| matches!(one.request.ask, ClientRequest::Acquire(_)));
+        .position(|one| matches!(one.request.body, ClientRequest::Acquire(_)));
     let claim = world.requests.remove(claim.unwrap()).number;
     world.reply(claim, &granted_in_session(Lifetime::Session));
     assert_eq!(world.take_outputs(), [], "the session's time was over");
@@ -374,7 +374,7 @@ fn a_session_that_is_gone_takes_everything_with_it() {
     assert_eq!(world.take_outputs(), expected);
     // The client opens another session.
     assert!(matches!(
-        world.requests[0].request.ask,
+        world.requests[0].request.body,
         ClientRequest::OpenSession { .. }
     ));
 }

@@ -171,7 +171,7 @@ fn probe_latency(config: &Config, reply: &Reply, takes_ms: [u64; 5]) -> Option<D
             .read_requests(config, &mut output, &mut requests, &mut input)
             .unwrap();
         for one in requests {
-            assert!(matches!(one.request.ask, ClientRequest::Read(_)));
+            assert!(matches!(one.request.body, ClientRequest::Read(_)));
             connection.write_reply(config, one.number, reply, &mut input);
         }
     }

@@ -61,7 +61,7 @@ fn verdict(held: Option<HolderView>) -> Reply {
 fn a_lease_is_renewed_at_once() {
     let mut world = holder_of(LEASE, true);
     assert!(matches!(
-        world.requests[0].request.ask,
+        world.requests[0].request.body,
         ClientRequest::Renew { .. }
     ));
     assert_eq!(world.take_outputs(), [], "what is said is not believed");
@@ -90,7 +90,7 @@ fn a_renewal_that_was_on_its_way_does_not_count() {
 fn what_nothing_renews_is_looked_at() {
     for (life, renew, ms) in [(LEASE, false, Some(3_000)), (Lifetime::Static, true, None)] {
         let mut world = holder_of(life, renew);
-        let request = world.answer(&held_for(ms)).ask;
+        let request = world.answer(&held_for(ms)).body;
         assert!(
             matches!(request, ClientRequest::Read(Query::Verify(_))),
             "{request:?}"
@@ -129,7 +129,7 @@ fn a_session_is_kept_alive_at_once() {
     world.answer(&granted_in_session(Lifetime::Session));
     world.take_outputs();
     world.step(Input::Check { fence: FENCE });
-    let request = world.answer(&refused(Refusal::SessionKilled)).ask;
+    let request = world.answer(&refused(Refusal::SessionKilled)).body;
     assert_eq!(request, ClientRequest::KeepAlive { session: SESSION });
     let expected = [Output::SessionLost(Loss::Killed), lost(Loss::Killed)];
     assert_eq!(world.take_outputs(), expected);

@@ -107,7 +107,7 @@ fn all_at_once_ends_the_belief() {
     }));
     assert_eq!(world.validity_ms(), None);
     assert!(matches!(
-        world.requests[0].request.ask,
+        world.requests[0].request.body,
         ClientRequest::Release { all: true, .. }
     ));
 }
@@ -122,7 +122,7 @@ fn an_abandoned_reentry_is_released_once() {
     world.answer(&entered(2));
     let request = &world.requests[0].request;
     assert!(matches!(
-        request.ask,
+        request.body,
         ClientRequest::Release { all: false, .. }
     ));
     assert!(matches!(
@@ -200,13 +200,13 @@ fn a_claim_does_not_enter_what_is_about_to_be_given_back() {
     );
     world.advance(4_000);
     world.answer_keep_alives();
-    let request = world.answer(&released(0)).ask;
+    let request = world.answer(&released(0)).body;
     assert!(
         matches!(request, ClientRequest::Release { all: true, .. }),
         "{request:?}"
     );
     world.answer_keep_alives();
-    assert!(is_claim(&world.answer(&entered(1)).ask));
+    assert!(is_claim(&world.answer(&entered(1)).body));
     assert!(world.outputs.iter().any(|output| is_ok(output, again)));
 }
 
@@ -253,7 +253,7 @@ fn an_entry_into_a_grant_that_is_about_to_end_is_not_relied_on() {
         world.advance(1_000);
         let second = world.call(claim());
         end(&mut world);
-        assert!(is_claim(&world.answer(&entered(2)).ask));
+        assert!(is_claim(&world.answer(&entered(2)).body));
         assert_eq!(world.client.valid_until(FENCE), None);
         assert_eq!(failure_of(&world, second), Some(&Failed::TooLate));
     }

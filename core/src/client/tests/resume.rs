@@ -52,7 +52,7 @@ fn resuming_client() -> (World, CallId) {
     let client = Client::new(settings(2, Some(10_000)), Seed::new(1), BEGAN);
     let mut world = World::from_client(client.with_resumed_session(session));
     let call = world.call(query());
-    let request = world.answer(&Reply::Resumed).ask;
+    let request = world.answer(&Reply::Resumed).body;
     let (session, secret) = (SESSION, SECRET);
     assert_eq!(request, ClientRequest::Resume { session, secret });
     (world, call)
@@ -62,7 +62,7 @@ fn resuming_client() -> (World, CallId) {
 fn it_has_what_the_session_has_and_keeps_that() {
     let (mut world, call) = resuming_client();
     world.advance(1_000);
-    let request = world.answer(&session_contents(None)).ask;
+    let request = world.answer(&session_contents(None)).body;
     assert!(matches!(
         request,
         ClientRequest::Read(Query::SessionContents { .. })
@@ -70,11 +70,11 @@ fn it_has_what_the_session_has_and_keeps_that() {
     assert!(is_ok(&world.take_outputs()[0], call));
     // The remaining time of the session, counted from when the client asked.
     assert_eq!(world.validity_ms(), Some(6_992));
-    let request = world.answer(&kept_alive()).ask;
+    let request = world.answer(&kept_alive()).body;
     assert_eq!(request, ClientRequest::KeepAlive { session: SESSION });
     assert_eq!(world.validity_ms(), Some(8_990));
     world.call(ClientCall::Release { fence: FENCE });
-    let request = &world.requests.last().unwrap().request.ask;
+    let request = &world.requests.last().unwrap().request.body;
     assert!(matches!(request, ClientRequest::Release { proof, .. } if proof.token == TOKEN));
 }
 
@@ -102,7 +102,7 @@ fn a_claim_waits_until_it_is_known_which_numbers_are_free() {
     let (mut world, _) = resuming_client();
     world.call(acquire(Lifetime::Session, 0));
     let is_claim =
-        |incoming: &IncomingRequest| matches!(incoming.request.ask, ClientRequest::Acquire(_));
+        |incoming: &IncomingRequest| matches!(incoming.request.body, ClientRequest::Acquire(_));
     assert!(!world.requests.iter().any(is_claim));
     world.answer(&session_contents(None));
     let claim = world
@@ -138,7 +138,7 @@ fn a_session_that_is_gone_is_said_to_be_and_no_other_opened() {
             .contains(&Output::Answer { call, result })
     );
     let opens = |world: &World| {
-        let mut requests = world.requests.iter().map(|requests| &requests.request.ask);
+        let mut requests = world.requests.iter().map(|requests| &requests.request.body);
         requests.any(|request| matches!(request, ClientRequest::OpenSession { .. }))
     };
     assert!(!opens(&world));

@@ -13,7 +13,7 @@ fn a_call_before_there_is_a_connection_is_sent_when_there_is_one() {
     assert!(world.requests.is_empty());
     world.unreachable = false;
     world.advance(3_000);
-    assert_eq!(world.requests[0].request.ask, ClientRequest::Servers);
+    assert_eq!(world.requests[0].request.body, ClientRequest::Servers);
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn a_silent_server_is_pinged_and_given_up() {
     assert_eq!(world.servers.len(), 1);
     world.advance(200);
     assert_eq!(world.servers.len(), 2);
-    assert_eq!(world.requests[0].request.ask, ClientRequest::Servers);
+    assert_eq!(world.requests[0].request.body, ClientRequest::Servers);
     // Bytes from the old connection are ignored.
     let bytes = Bytes::from_static(b"\xff\xff");
     let link = link.0;
@@ -126,7 +126,7 @@ fn a_claim_keeps_its_number_over_servers_and_confirms_what_was_answered() {
     world.answer(&Reply::Resumed);
     world
         .requests
-        .retain(|one| matches!(one.request.ask, ClientRequest::Acquire(_)));
+        .retain(|one| matches!(one.request.body, ClientRequest::Acquire(_)));
     let numbers: Vec<_> = (0..2).map(|at| number(&world, at)).collect();
     assert_eq!(numbers, [(1, 0), (3, 0)]);
     world.answer(&refused(Refusal::Held { by: vec![] }));
@@ -194,7 +194,7 @@ fn what_is_granted_after_its_user_left_is_given_back() {
     world.answer(&granted(LEASE));
     world.answer(&withdrawals::withdrawn());
     assert!(
-        matches!(&world.requests[0].request.ask, ClientRequest::Release { proof, all: false } if proof.fence == FENCE)
+        matches!(&world.requests[0].request.body, ClientRequest::Release { proof, all: false } if proof.fence == FENCE)
     );
     assert_eq!(world.take_outputs(), []);
     assert_eq!(world.client.calls.len(), 0);
@@ -221,7 +221,7 @@ fn a_claim_whose_user_left_leaves_its_queue_if_it_cannot_be_withdrawn() {
     world.step(Input::Abandon { call });
     world.answer(&withdrawals::unsupported());
     assert_eq!(
-        world.requests.remove(0).request.ask,
+        world.requests.remove(0).request.body,
         ClientRequest::Cancel { ticket }
     );
     world.reply(number, &refused(Refusal::Cancelled));
@@ -233,7 +233,7 @@ fn a_claim_whose_user_left_leaves_its_queue_if_it_cannot_be_withdrawn() {
     assert!(world.requests.is_empty());
     world.reply(number, &queued);
     assert_eq!(
-        world.requests[0].request.ask,
+        world.requests[0].request.body,
         ClientRequest::Cancel { ticket }
     );
 }
@@ -284,13 +284,13 @@ fn a_session_that_is_refused_ends_claims_only_and_the_next_one_tries_again() {
         }
         assert!(failure_of(&world, question).is_none());
         assert!(matches!(
-            world.requests[0].request.ask,
+            world.requests[0].request.body,
             ClientRequest::Servers
         ));
         world.call(acquire(Lifetime::Session, 0));
         let last = world.requests.last().expect("it asks");
         assert!(matches!(
-            last.request.ask,
+            last.request.body,
             ClientRequest::OpenSession { .. }
         ));
     }
@@ -311,7 +311,7 @@ fn a_closed_session_is_opened_again_by_the_next_claim() {
     assert!(world.requests.is_empty(), "nothing is kept alive");
     world.call(acquire(Lifetime::Session, 0));
     assert!(matches!(
-        world.requests[0].request.ask,
+        world.requests[0].request.body,
         ClientRequest::OpenSession { .. }
     ));
 }
@@ -383,7 +383,7 @@ fn it_notices_another_configuration_and_forgets_it_for_no_older_one() {
         world.advance(3_400);
         let incoming = world.requests.remove(0);
         assert!(matches!(
-            incoming.request.ask,
+            incoming.request.body,
             ClientRequest::KeepAlive { .. }
         ));
         world.reply_with_config(server, incoming.number, &kept_alive());

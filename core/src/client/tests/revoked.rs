@@ -56,7 +56,7 @@ fn a_lease_is_renewed_to_its_end_and_then_given_back() {
     world.advance(4_000);
     let renewed = world.answer(&renewed_but_revoked(7_000, 7_000));
     assert!(
-        matches!(renewed.ask, ClientRequest::Renew { .. }),
+        matches!(renewed.body, ClientRequest::Renew { .. }),
         "{renewed:?}"
     );
     assert_eq!(last_reported_validity(&mut world), (6_993, 6_993));
@@ -65,7 +65,7 @@ fn a_lease_is_renewed_to_its_end_and_then_given_back() {
     assert_eq!(world.take_outputs(), []);
     world.advance(1);
     assert_eq!(world.take_outputs(), [lost(Loss::Revoked)]);
-    let last = world.requests.last().map(|incoming| &incoming.request.ask);
+    let last = world.requests.last().map(|incoming| &incoming.request.body);
     assert!(
         matches!(last, Some(ClientRequest::Release { .. })),
         "{last:?}"
@@ -85,7 +85,7 @@ fn it_is_renewed_by_the_ttl_that_it_has() {
     world.advance(1_000);
     let renewed = world.answer(&renewed_but_revoked(3_000, 599_000));
     assert!(
-        matches!(renewed.ask, ClientRequest::Renew { .. }),
+        matches!(renewed.body, ClientRequest::Renew { .. }),
         "{renewed:?}"
     );
 }

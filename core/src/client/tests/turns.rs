@@ -40,7 +40,7 @@ fn count_answers(world: &World, is_it: impl Fn(Option<&Failed>) -> bool) -> usiz
 }
 
 fn last_wait_ms(world: &World) -> u64 {
-    let ClientRequest::Acquire(claim) = &world.requests.last().unwrap().request.ask else {
+    let ClientRequest::Acquire(claim) = &world.requests.last().unwrap().request.body else {
         panic!("a claim");
     };
     claim.wait_ms
@@ -89,7 +89,7 @@ fn releases_precede_queued_claims_and_leave_room_for_renewals() {
         ttl_ms: None,
     };
     world.call(ClientCall::Request(renewal.clone()));
-    assert_eq!(world.requests.last().unwrap().request.ask, renewal);
+    assert_eq!(world.requests.last().unwrap().request.body, renewal);
 }
 
 #[test]

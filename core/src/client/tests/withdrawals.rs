@@ -43,7 +43,7 @@ fn a_thousand_claims_cost_one_request_at_a_time_in_an_outage_and_none_is_repeate
     for failure in [Failure::NoQuorum, Failure::TooFast] {
         let (mut world, mut expected) = with_abandoned_claims(1_000);
         // The outage begins while many withdrawals are open.
-        assert_eq!(world.answer(&withdrawn()).ask, expected.remove(0));
+        assert_eq!(world.answer(&withdrawn()).body, expected.remove(0));
         assert_eq!(world.requests.len(), 64);
         let mut attempts = 0;
         for _ in 0..1_000 {
@@ -57,7 +57,7 @@ fn a_thousand_claims_cost_one_request_at_a_time_in_an_outage_and_none_is_repeate
         assert!(attempts < 64 + 30, "{attempts} attempts in 10 s");
         world.advance(3_000);
         while !world.requests.is_empty() {
-            let request = world.answer(&withdrawn()).ask;
+            let request = world.answer(&withdrawn()).body;
             let position = expected.iter().position(|it| *it == request);
             expected.remove(position.expect("only withdrawals are sent"));
         }
@@ -74,7 +74,7 @@ fn the_next_claim_of_a_lock_follows_the_withdrawal() {
     let again = world.call(acquire(LEASE, 0));
     make_reachable(&mut world);
     assert_eq!(world.requests.len(), 1);
-    assert_eq!(world.answer(&withdrawn()).ask, expected[0]);
+    assert_eq!(world.answer(&withdrawn()).body, expected[0]);
     world.answer(&granted(LEASE));
     assert!(is_ok(&world.outputs[0], again));
 }
@@ -98,8 +98,8 @@ fn a_claim_is_repeated_if_the_servers_cannot_withdraw_it() {
     let (mut world, _) = with_abandoned_claims(1);
     world.fail_over();
     world.answer(&unsupported());
-    assert!(is_claim(&world.answer(&granted(Lifetime::Static)).ask));
-    assert!(is_release(&world.requests[0].request.ask));
+    assert!(is_claim(&world.answer(&granted(Lifetime::Static)).body));
+    assert!(is_release(&world.requests[0].request.body));
 }
 
 #[test]
@@ -112,5 +112,5 @@ fn a_claim_that_is_bound_to_a_key_is_repeated() {
     world.step(Input::Abandon { call });
     world.fail_over();
     assert_eq!(world.requests.len(), 1);
-    assert!(is_claim(&world.requests[0].request.ask));
+    assert!(is_claim(&world.requests[0].request.body));
 }

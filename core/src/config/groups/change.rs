@@ -92,10 +92,15 @@ pub enum ServerChange {
 impl ServerChange {
     /// The next change from the `known` servers to the `wanted` ones. Removals go first, to make room.
     pub(super) fn next(known: &[Member], wanted: &[Member]) -> Option<Self> {
-        let is_wanted = |node| wanted.iter().any(|it| it.node == node);
-        let gone = known.iter().find(|it| !is_wanted(it.node));
-        let changed = || wanted.iter().find(|it| !known.contains(it)).cloned();
-        gone.map(|it| Self::Remove(it.node))
+        let is_wanted = |node| wanted.iter().any(|server| server.node == node);
+        let gone = known.iter().find(|server| !is_wanted(server.node));
+        let changed = || {
+            wanted
+                .iter()
+                .find(|server| !known.contains(server))
+                .cloned()
+        };
+        gone.map(|server| Self::Remove(server.node))
             .or_else(|| changed().map(Self::Set))
     }
 
@@ -188,10 +193,11 @@ impl SharedConfig {
     /// The members to which other groups send clients. Their roles are left out, so that only new
     /// addresses are a change.
     pub fn servers_for_clients(&self) -> Vec<Member> {
-        let serves = |it: &&Member| it.role == Role::Voter && !self.is_draining(it.node);
-        let without_plan = |it: &Member| Member {
+        let serves =
+            |member: &&Member| member.role == Role::Voter && !self.is_draining(member.node);
+        let without_plan = |member: &Member| Member {
             next: None,
-            ..it.clone()
+            ..member.clone()
         };
         self.members
             .iter()
@@ -206,7 +212,7 @@ impl SharedConfig {
         GroupStatus {
             copied: self.directory.copied,
             servers: self.servers_for_clients(),
-            ended_move: last.and_then(|it| Some((it.id, it.outcome()?))),
+            ended_move: last.and_then(|zone_move| Some((zone_move.id, zone_move.outcome()?))),
         }
     }
 
@@ -214,7 +220,8 @@ impl SharedConfig {
     pub fn move_end_in(&self, status: &GroupStatus) -> Option<GroupChange> {
         let (id, outcome) = status.ended_move?;
         let running = self.directory.running_move();
-        let is_news = running.is_some_and(|it| it.id == id && it.stage == MoveStage::Begun);
+        let is_news = running
+            .is_some_and(|zone_move| zone_move.id == id && zone_move.stage == MoveStage::Begun);
         is_news.then_some(GroupChange::Move(id, MoveStep::End(outcome)))
     }
 
@@ -233,7 +240,7 @@ impl SharedConfig {
                 | GroupStage::Forgotten => None,
                 GroupStage::Founding => Some(GroupChange::Start(id)),
                 GroupStage::Started => ServerChange::next(&group.servers, &status.servers)
-                    .map(|it| GroupChange::Servers(id, it)),
+                    .map(|change| GroupChange::Servers(id, change)),
             })
     }
 
@@ -294,7 +301,8 @@ impl SharedConfig {
                 member,
             } => self.directory.add_founder(stamp, secret_hash, member),
             GroupChange::Zone { name, group } => {
-                let (since, group) = (change_id, *group);
+                let since = change_id;
+                let group = *group;
                 self.create_zone_in_group(name, ZoneOwner { since, group })
             }
             GroupChange::Start(id) if self.directory.stage_of(*id) == GroupStage::Founding => {
@@ -310,7 +318,7 @@ impl SharedConfig {
             GroupChange::Start(_) => Err(ChangeConflict::NoSuchGroup),
             GroupChange::Copy { from, step } => self.apply_copy_step(stamp, *from, step),
             GroupChange::PlanMove(plan)
-                if plan.zones.iter().all(|it| self.zones.contains_key(it)) =>
+                if plan.zones.iter().all(|zone| self.zones.contains_key(zone)) =>
             {
                 self.directory.plan_move(change_id, stamp, plan)
             }
@@ -341,7 +349,7 @@ impl SharedConfig {
         }
         if let Some(zone) = self.zone_named(name) {
             let old = self.directory.groups.get(&self.directory.owner_of(zone));
-            let first_heir = old.and_then(|it| it.first_heir);
+            let first_heir = old.and_then(|group| group.first_heir);
             if owner.group < first_heir.ok_or(ChangeConflict::ZoneExists)? || is_moved {
                 return Err(ChangeConflict::GroupNotNew);
             }
@@ -372,7 +380,7 @@ impl Directory {
 
     pub(super) fn next_group_id(&self) -> Result<ServerGroupId, ChangeConflict> {
         let listed = self.groups.keys().next_back().copied();
-        let last = listed.max(self.extension.map(|it| it.highest_removed));
+        let last = listed.max(self.extension.map(|extension| extension.highest_removed));
         let next = last.unwrap_or_default().get().checked_add(1);
         next.map(ServerGroupId::new).ok_or(ChangeConflict::Groups)
     }
@@ -401,7 +409,9 @@ impl Directory {
             return;
         };
         for id in Vec::from_iter(self.groups.keys().copied()) {
-            let is_target = self.running_move().is_some_and(|it| it.plan.target == id);
+            let is_target = self
+                .running_move()
+                .is_some_and(|zone_move| zone_move.plan.target == id);
             if self.stage_of(id) == GroupStage::Forgotten && !self.has_zones(id) && !is_target {
                 self.groups.remove(&id);
                 extension.highest_removed = extension.highest_removed.max(id);
@@ -444,7 +454,7 @@ impl Directory {
         group
             .invite
             .iter_mut()
-            .for_each(|it| it.until = ClusterTime::ZERO);
+            .for_each(|invite| invite.until = ClusterTime::ZERO);
         Ok(())
     }
 
@@ -460,7 +470,7 @@ impl Directory {
         if group.invite.is_none_or(|invite| invite.until <= stamp) {
             return Err(ChangeConflict::NotInvited);
         }
-        let last = group.servers.last().map_or(0, |it| it.node.get());
+        let last = group.servers.last().map_or(0, |server| server.node.get());
         group.servers.push(Member {
             node: NodeId::new(last + 1),
             role: Role::Voter,
@@ -481,11 +491,11 @@ impl Directory {
             return Err(ChangeConflict::GroupIncomplete);
         }
         match change {
-            ServerChange::Remove(node) => group.servers.retain(|it| it.node != *node),
+            ServerChange::Remove(node) => group.servers.retain(|server| server.node != *node),
             ServerChange::Set(member) => {
-                group.servers.retain(|it| it.node != member.node);
+                group.servers.retain(|server| server.node != member.node);
                 group.servers.push(member.clone());
-                group.servers.sort_by_key(|it| it.node);
+                group.servers.sort_by_key(|server| server.node);
             }
         }
         group.check().map_err(|_| ChangeConflict::Members)

@@ -251,7 +251,7 @@ fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<
     }
     let is_revised = |key: &&ApiKeyRecord| {
         own.find_api_key(key.hash)
-            .is_some_and(|it| it.revision != key.revision)
+            .is_some_and(|known| known.revision != key.revision)
     };
     if let Some(key) = home.keys().iter().find(is_revised) {
         return Some(CopyStep::ReviseApiKey {
@@ -263,7 +263,7 @@ fn next_addition(own: &Rights, home: &Rights, home_time: ClusterTime) -> Option<
     if let Some(rule) = home
         .trust_rules()
         .iter()
-        .find(|it| !own.trust_rules().contains(it))
+        .find(|rule| !own.trust_rules().contains(rule))
     {
         return Some(CopyStep::Trust(Box::new(rule.clone())));
     }
@@ -296,7 +296,7 @@ impl SharedConfig {
             let wanted = home.directory_for_other_groups();
             let extension = wanted
                 .extension
-                .filter(|it| Some(*it) != directory.extension);
+                .filter(|extension| Some(*extension) != directory.extension);
             let shortening = || {
                 directory.extension?;
                 next_shortening(&self.rights, own_time, &home.rights, home_time)
@@ -319,7 +319,7 @@ impl SharedConfig {
             // The source of a move knows the new owner before home does.
             let own = self.directory.owner_record(*id);
             let wanted = home.zone_as_step(*id, own.max(home.directory.owner_record(*id)));
-            wanted.filter(|it| Some(it) != self.zone_as_step(*id, own).as_ref())
+            wanted.filter(|step| Some(step) != self.zone_as_step(*id, own).as_ref())
         })
     }
 
@@ -350,7 +350,7 @@ impl SharedConfig {
             CopyStep::Disallow(rule) => self.rights.remove_rule(rule)?,
             CopyStep::RemoveGroup(id) => drop(directory.groups.remove(id)),
             CopyStep::Group(id, group) => {
-                let servers = directory.groups.get(id).map(|it| it.servers.clone());
+                let servers = directory.groups.get(id).map(|group| group.servers.clone());
                 let servers = servers.unwrap_or_default();
                 directory.set_group(
                     *id,
@@ -446,19 +446,22 @@ impl Directory {
             let known = self.groups.get(id);
             let without_servers = |group: &ServerGroup| ServerGroup {
                 servers: Vec::new(),
-                founded_by: group.founded_by.or(known.and_then(|it| it.founded_by)),
+                founded_by: group
+                    .founded_by
+                    .or(known.and_then(|group| group.founded_by)),
                 ..group.clone()
             };
-            match known.filter(|it| without_servers(it) == without_servers(group)) {
+            match known.filter(|known_group| without_servers(known_group) == without_servers(group))
+            {
                 Some(known) => ServerChange::next(&known.servers, &group.servers)
-                    .map(|it| CopyStep::Servers(*id, it)),
+                    .map(|change| CopyStep::Servers(*id, change)),
                 None => Some(CopyStep::Group(*id, without_servers(group))),
             }
         })
     }
 
     fn next_move_step(&self, wanted: Self) -> Option<CopyStep> {
-        let news = wanted.last_move.filter(|it| self.is_news(it));
+        let news = wanted.last_move.filter(|zone_move| self.is_news(zone_move));
         news.map(CopyStep::Move)
     }
 

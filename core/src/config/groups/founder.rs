@@ -74,8 +74,8 @@ impl Directory {
     /// What a founder does that has got this directory.
     pub fn next_founder_step(&self, founder: Founder) -> FounderStep {
         let group = self.groups.get(&founder.group);
-        let group = group.filter(|it| it.cluster == founder.cluster);
-        if group.is_some_and(|it| it.first_heir.is_some()) {
+        let group = group.filter(|group| group.cluster == founder.cluster);
+        if group.is_some_and(|group| group.first_heir.is_some()) {
             // The group is forgotten, so another one may have its zones.
             return founder
                 .copy
@@ -83,22 +83,26 @@ impl Directory {
         }
         let Some(copy) = founder.copy else {
             let running = self.running_move().filter(|_| group.is_some());
-            let running = running.filter(|it| it.plan.target == founder.group);
-            return running.map_or(FounderStep::Idle, |it| it.step_without_copy(founder.node));
+            let running = running.filter(|zone_move| zone_move.plan.target == founder.group);
+            return running.map_or(FounderStep::Idle, |zone_move| {
+                zone_move.step_without_copy(founder.node)
+            });
         };
         let copied = copy.move_id;
-        if group.is_some_and(|it| it.founded_by == Some(copied)) {
+        if group.is_some_and(|group| group.founded_by == Some(copied)) {
             return FounderStep::Start;
         }
-        let Some(known) = self.last_move().filter(|it| it.id >= copied) else {
+        let Some(known) = self.last_move().filter(|zone_move| zone_move.id >= copied) else {
             return FounderStep::Ask(self.own);
         };
         // Every group learns of a commit before it learns that the move has ended, or of a later one.
         if known.id > copied || known.outcome().is_some() {
             return FounderStep::Discard;
         }
-        let reported = known.pause().and_then(|it| it.copies.get(&founder.node));
-        match known.offer().map(|it| it.id.slot) {
+        let reported = known
+            .pause()
+            .and_then(|pause| pause.copies.get(&founder.node));
+        match known.offer().map(|offer| offer.id.slot) {
             Some(slot) if slot > copy.slot => FounderStep::Discard,
             Some(slot) if slot == copy.slot && reported != Some(&copy.hash) => {
                 copy.report(founder.node)

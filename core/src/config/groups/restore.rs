@@ -31,7 +31,10 @@ const CLOSED_INVITE: GroupInvite = GroupInvite {
 impl Directory {
     /// Ends a running move whose source is lost, unless its target may have started.
     fn abort_move_from(&mut self, lost: ServerGroupId) -> Result<(), ChangeConflict> {
-        let Some(running) = self.running_move().filter(|it| it.source == lost) else {
+        let Some(running) = self
+            .running_move()
+            .filter(|zone_move| zone_move.source == lost)
+        else {
             return Ok(());
         };
         let has_begun = !matches!(running.stage, MoveStage::Planned { .. });
@@ -187,10 +190,11 @@ impl HomeRestore {
     /// The groups that must still answer, each with the servers that any group knows.
     pub fn unanswered_groups(&self) -> Vec<ServerGroup> {
         let directory = self.merged_directory();
-        let undecided = directory.running_move().filter(|it| {
-            it.source == ServerGroupId::HOME
-                || directory.stage_of(it.source) == GroupStage::Forgotten
-                || self.answers.contains_key(&it.source) && !self.is_up_to_date(it.source)
+        let undecided = directory.running_move().filter(|zone_move| {
+            zone_move.source == ServerGroupId::HOME
+                || directory.stage_of(zone_move.source) == GroupStage::Forgotten
+                || self.answers.contains_key(&zone_move.source)
+                    && !self.is_up_to_date(zone_move.source)
         });
         let must_answer = |id: &ServerGroupId| match directory.stage_of(*id) {
             GroupStage::Founding | GroupStage::Started => true,
@@ -228,7 +232,7 @@ impl HomeRestore {
             }
         }
         let mut directory = self.merged_directory();
-        let is_lost = |it: &ZoneMove| !self.is_up_to_date(it.source);
+        let is_lost = |zone_move: &ZoneMove| !self.is_up_to_date(zone_move.source);
         match directory.running_move() {
             Some(running) if is_lost(running) => directory.end_move(MoveOutcome::SourceLost),
             Some(running) if running.stage != MoveStage::Begun => {
@@ -246,13 +250,16 @@ impl HomeRestore {
     /// the clock, and cannot be raised instead: an earlier home has named tickets and items after those slots.
     pub fn is_newer_than_all_copies(&self, restored: &SharedConfig) -> bool {
         let first = restored.version().change;
-        self.all().all(|(it, _)| it.knowledge_of_home().1 < first)
+        self.all()
+            .all(|(answer, _)| answer.knowledge_of_home().1 < first)
     }
 
     fn check_answers(&self) -> Result<(), HomeRestoreError> {
-        let (backup, answers) = (&self.backup.0, self.answers.values());
-        let mut later = answers.filter(|(it, _)| it.directory.copied >= backup.version().change);
-        if let Some(zone) = later.find_map(|(it, _)| it.zone_newer_in(backup)) {
+        let backup = &self.backup.0;
+        let answers = self.answers.values();
+        let mut later =
+            answers.filter(|(answer, _)| answer.directory.copied >= backup.version().change);
+        if let Some(zone) = later.find_map(|(answer, _)| answer.zone_newer_in(backup)) {
             return Err(HomeRestoreError::AbandonedBackup(zone.into()));
         }
         if !self.unanswered_groups().is_empty() {
@@ -267,7 +274,7 @@ impl HomeRestore {
     /// Whether a group has answered, and knows of all moves that have begun.
     fn is_up_to_date(&self, id: ServerGroupId) -> bool {
         let answer = self.answers.get(&id);
-        answer.is_some_and(|(it, _)| it.directory.has_first_copy())
+        answer.is_some_and(|(answer, _)| answer.directory.has_first_copy())
     }
 
     fn all(&self) -> impl Iterator<Item = &ConfigAt> {
@@ -275,7 +282,9 @@ impl HomeRestore {
     }
 
     fn newest(&self) -> &ConfigAt {
-        let newest = self.all().max_by_key(|(it, _)| it.knowledge_of_home());
+        let newest = self
+            .all()
+            .max_by_key(|(answer, _)| answer.knowledge_of_home());
         newest.unwrap_or(&self.backup)
     }
 
@@ -295,14 +304,17 @@ impl HomeRestore {
             first_home: Some(self.backup.0.home_cluster()),
             ..Directory::default()
         };
-        let mut all = Vec::from_iter(self.all().map(|(it, _)| it));
-        all.sort_by_key(|it| it.knowledge_of_home());
-        for known in all.iter().map(|it| it.directory_for_other_groups()) {
+        let mut all = Vec::from_iter(self.all().map(|(answer, _)| answer));
+        all.sort_by_key(|answer| answer.knowledge_of_home());
+        for known in all.iter().map(|answer| answer.directory_for_other_groups()) {
             merged.merge_newer(known);
         }
         // The newest complete copy has all earlier removals, but for those that a restore has undone.
         let complete = self.newest().0.last_change_of_home();
-        for known in all.iter().filter(|it| it.knowledge_of_home().1 >= complete) {
+        for known in all
+            .iter()
+            .filter(|answer| answer.knowledge_of_home().1 >= complete)
+        {
             for zone in &known.directory.removed.ids {
                 merged.mark_removed(*zone, known.directory.removed.fence);
             }
@@ -316,13 +328,13 @@ impl HomeRestore {
         }
         // An older directory may have the target of an aborted move.
         let newest = self.newest().0.directory_for_other_groups();
-        let target = merged.running_move().map(|it| it.plan.target);
-        let owners = BTreeSet::from_iter(merged.owners.values().map(|it| it.group));
+        let target = merged.running_move().map(|zone_move| zone_move.plan.target);
+        let owners = BTreeSet::from_iter(merged.owners.values().map(|owner| owner.group));
         merged.groups.retain(|id, group| {
             let has_started = owners.contains(id) || self.answers.contains_key(id);
             let was_target = newest
                 .running_move()
-                .is_some_and(|it| it.plan.target == *id);
+                .is_some_and(|zone_move| zone_move.plan.target == *id);
             if Some(*id) == target && !has_started && group.first_heir.is_none() {
                 group.invite = Some(CLOSED_INVITE);
             }
@@ -344,7 +356,7 @@ impl Directory {
             self.raise_owner(zone, owner);
         }
         if let Some(mut newer) = other.extension {
-            let known = self.extension.map(|it| it.highest_removed);
+            let known = self.extension.map(|extension| extension.highest_removed);
             newer.highest_removed = newer.highest_removed.max(known.unwrap_or_default());
             self.extension = Some(newer);
         }

@@ -34,7 +34,7 @@ impl SharedConfig {
         let cluster = if id == directory.own {
             Some(self.cluster)
         } else if id == ServerGroupId::HOME {
-            directory.extension.map(|it| it.home_cluster)
+            directory.extension.map(|extension| extension.home_cluster)
         } else {
             let is_forgotten = directory.stage_of(id) == GroupStage::Forgotten;
             let listed = directory.groups.get(&id).filter(|_| !is_forgotten);

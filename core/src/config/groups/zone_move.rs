@@ -337,7 +337,8 @@ impl Directory {
 
     /// The move that has not ended, as far as this group knows.
     pub fn running_move(&self) -> Option<&ZoneMove> {
-        self.last_move().filter(|it| it.outcome().is_none())
+        self.last_move()
+            .filter(|zone_move| zone_move.outcome().is_none())
     }
 
     /// The slot after which a zone is paused, if it is.
@@ -371,7 +372,8 @@ impl Directory {
 
     /// The move whose zones this group has paused, if there is one.
     pub fn paused_move(&self) -> Option<&ZoneMove> {
-        self.last_move().filter(|it| it.pause().is_some())
+        self.last_move()
+            .filter(|zone_move| zone_move.pause().is_some())
     }
 
     /// Whether a step of the move `id` can be made, and would be news.
@@ -399,9 +401,9 @@ impl Directory {
             | GroupStage::Started
             | GroupStage::Forgotten => return Err(ChangeConflict::GroupNotNew),
         }
-        let mut owners = BTreeSet::from_iter(plan.zones.iter().map(|it| self.owner_of(*it)));
+        let mut owners = BTreeSet::from_iter(plan.zones.iter().map(|zone| self.owner_of(*zone)));
         let source = owners.pop_first().filter(|_| owners.is_empty());
-        let source = source.filter(|it| self.stage_of(*it) == GroupStage::Started);
+        let source = source.filter(|group| self.stage_of(*group) == GroupStage::Started);
         self.last_move = Some(ZoneMove {
             id,
             source: source.ok_or(ChangeConflict::NoCommonOwner)?,
@@ -431,10 +433,10 @@ impl Directory {
         id: ChangeId,
         step: &MoveStep,
     ) -> Result<(), ChangeConflict> {
-        let running = self.running_move().filter(|it| it.id == id);
+        let running = self.running_move().filter(|zone_move| zone_move.id == id);
         let mut running = running.cloned().ok_or(ChangeConflict::OutdatedMoveStep)?;
         let founders = self.group_mut(running.plan.target)?.servers.iter();
-        let founders = BTreeSet::from_iter(founders.map(|it| it.node));
+        let founders = BTreeSet::from_iter(founders.map(|founder| founder.node));
         let mut outcome = None;
         match (&mut running.stage, step) {
             (MoveStage::Planned { .. }, MoveStep::Begin) if self.is_home() => {
@@ -484,7 +486,9 @@ impl Directory {
             _ => return Err(ChangeConflict::OutdatedMoveStep),
         }
         self.adopt_move(stamp, running);
-        outcome.into_iter().for_each(|it| self.end_move(it));
+        outcome
+            .into_iter()
+            .for_each(|outcome| self.end_move(outcome));
         Ok(())
     }
 
@@ -495,7 +499,8 @@ impl Directory {
             return;
         };
         ended.stage = MoveStage::Ended(outcome);
-        let (group, since) = (ended.plan.target, ended.id);
+        let group = ended.plan.target;
+        let since = ended.id;
         if let (MoveOutcome::Committed { .. }, Some(target)) =
             (outcome, self.groups.get_mut(&group))
         {
@@ -509,7 +514,7 @@ impl Directory {
 
 impl Pause {
     fn offered_slot(&self) -> Option<Slot> {
-        self.offer.as_ref().map(|it| it.id.slot)
+        self.offer.as_ref().map(|offer| offer.id.slot)
     }
 
     /// Returns the outcome of the move, if this copy decides it.

@@ -18,7 +18,9 @@ const WARNING_SECS_MIN: u32 = 300;
 impl ApiKeyRecord {
     /// How long the key still works, at the agreed time `now` and this time of day.
     pub fn time_left(&self, now: ClusterTime, time: TimeOfDay) -> Duration {
-        let by_deadline = self.deadline.map_or(Duration::MAX, |it| it.since(time));
+        let by_deadline = self
+            .deadline
+            .map_or(Duration::MAX, |deadline| deadline.since(time));
         self.until.since(now).min(by_deadline)
     }
 
@@ -55,7 +57,7 @@ impl SharedConfig {
             .rights
             .keys
             .last()
-            .is_some_and(|it| before.rights.find_api_key(it.hash).is_none())
+            .is_some_and(|last| before.rights.find_api_key(last.hash).is_none())
             && let Some(key) = self.rights.keys.unencoded_fields_mut().last_mut()
         {
             key.fit_warning_to_life(now);
@@ -70,7 +72,7 @@ impl SharedConfig {
     ) {
         let is_new = |key: &&mut ApiKeyRecord| {
             let known = before.rights.find_api_key(key.hash);
-            known.is_none_or(|it| it.revision != key.revision)
+            known.is_none_or(|known| known.revision != key.revision)
         };
         if self.rights.keys != before.rights.keys
             && let Some(key) = self

@@ -35,7 +35,8 @@ impl KeyUsage {
 
     /// Whether some client probably still depends on this key.
     pub fn is_in_use(&self, key: &ApiKeyRecord, now: TimeOfDay) -> bool {
-        self.idle_time(key, now).is_some_and(|it| it < IN_USE_FOR)
+        self.idle_time(key, now)
+            .is_some_and(|idle| idle < IN_USE_FOR)
     }
 
     /// Whether such a client has been refused, because the key has expired by the `agreed` time.
@@ -46,7 +47,7 @@ impl KeyUsage {
         now: TimeOfDay,
     ) -> bool {
         self.idle_time(key, now)
-            .is_some_and(|it| it < IN_USE_FOR.min(key.time_since_expiry(agreed, now)))
+            .is_some_and(|idle| idle < IN_USE_FOR.min(key.time_since_expiry(agreed, now)))
     }
 
     /// Adds what another server knows.

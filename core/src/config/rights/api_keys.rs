@@ -54,7 +54,7 @@ impl Rights {
     pub(in crate::config) fn has_api_key(&self, key: &ApiKeyRecord) -> bool {
         self.keys
             .find(&key.hash.0)
-            .any(|(_, it)| it.user == key.user)
+            .any(|(_, known)| known.user == key.user)
     }
 
     /// The first bytes of the hashes of removed API keys, the oldest first.
@@ -106,7 +106,7 @@ impl Rights {
             None if self
                 .withdrawn_keys()
                 .iter()
-                .any(|it| hash.0.starts_with(it)) =>
+                .any(|withdrawn| hash.0.starts_with(withdrawn)) =>
             {
                 return Err(ChangeConflict::WithdrawnApiKey);
             }
@@ -136,7 +136,7 @@ impl Rights {
     fn edit_api_key(&mut self, hash: KeyHash, change: impl Fn(&mut ApiKeyRecord)) {
         self.keys.edit(|keys| {
             keys.iter_mut()
-                .filter(|it| it.hash == hash)
+                .filter(|key| key.hash == hash)
                 .for_each(change)
         });
     }
@@ -156,7 +156,7 @@ impl Rights {
         hash: KeyHash,
     ) -> Result<(), ChangeConflict> {
         self.find_api_key(hash)
-            .filter(|it| it.user == user)
+            .filter(|key| key.user == user)
             .ok_or(ChangeConflict::ForeignApiKey)?;
         self.remove_api_key(hash);
         Ok(())
@@ -196,15 +196,22 @@ impl Rights {
         if self.keys.starts_with(&old.keys) {
             return Vec::new();
         }
-        let old_keys = BTreeSet::from_iter(old.keys.iter().map(|it| it.hash.0));
-        let has_new_key = self.keys.iter().any(|it| !old_keys.contains(&it.hash.0));
-        let of_rules = self.rules.iter().map(|it| it.user.as_str());
-        let users =
-            BTreeSet::from_iter(self.keys.iter().map(|it| it.user.as_str()).chain(of_rules));
-        let counted = old.keys.iter().filter(|it| !has_new_key || it.until > now);
+        let old_keys = BTreeSet::from_iter(old.keys.iter().map(|key| key.hash.0));
+        let has_new_key = self.keys.iter().any(|key| !old_keys.contains(&key.hash.0));
+        let of_rules = self.rules.iter().map(|rule| rule.user.as_str());
+        let users = BTreeSet::from_iter(
+            self.keys
+                .iter()
+                .map(|key| key.user.as_str())
+                .chain(of_rules),
+        );
+        let counted = old
+            .keys
+            .iter()
+            .filter(|key| !has_new_key || key.until > now);
         counted
-            .map(|it| it.user.as_str())
-            .filter(|it| !users.contains(it) && !self.has_trust_rule_for(it))
+            .map(|key| key.user.as_str())
+            .filter(|user| !users.contains(user) && !self.has_trust_rule_for(user))
             .collect()
     }
 }
@@ -219,9 +226,9 @@ impl SharedConfig {
             .rights
             .keys
             .iter()
-            .filter(|it| !self.rights.has_api_key(it));
+            .filter(|key| !self.rights.has_api_key(key));
         let removed = removed
-            .filter_map(|it| it.hash.0.first_chunk().copied())
+            .filter_map(|key| key.hash.0.first_chunk().copied())
             .collect();
         self.rights.append_withdrawn_keys(removed);
     }
@@ -232,9 +239,9 @@ impl SharedConfig {
             .rights
             .keys
             .iter()
-            .filter_map(|it| it.hash.0.first_chunk());
+            .filter_map(|key| key.hash.0.first_chunk());
         let known = BTreeSet::from_iter(present.chain(self.rights.withdrawn_keys()));
-        keys.retain(|it| !known.contains(it));
+        keys.retain(|withdrawn| !known.contains(withdrawn));
         self.rights.append_withdrawn_keys(keys);
     }
 }

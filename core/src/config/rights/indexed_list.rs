@@ -43,7 +43,7 @@ impl<T: Indexed> IndexedList<T> {
         let mut sorted = Vec::from_iter(0..items.len());
         sorted.sort_by_cached_key(|at| items.get(*at).map(T::search_key));
         let mut summary = T::Summary::default();
-        items.iter().for_each(|it| it.add_to(&mut summary));
+        items.iter().for_each(|item| item.add_to(&mut summary));
         let encoded = serialize(&items).split_off(serialize(&items.len()).len());
         Self(Arc::new(Content {
             items,
@@ -69,7 +69,7 @@ impl<T: Indexed> IndexedList<T> {
             .iter()
             .skip(first)
             .filter_map(|at| Some((*at, self.get(*at)?)));
-        later.take_while(move |(_, it)| it.search_key() == key)
+        later.take_while(move |(_, item)| item.search_key() == key)
     }
 
     pub(super) fn push(&mut self, item: T) {

@@ -43,7 +43,7 @@ impl Identity {
             let is_own_name = self
                 .on_behalf_of
                 .as_ref()
-                .is_some_and(|it| proof.is_for(it));
+                .is_some_and(|name| proof.is_for(name));
             return is_own_name
                 .then_some(())
                 .ok_or("a client that has signed in cannot act on behalf of others");

@@ -18,7 +18,7 @@ impl Indexed for Rule {
     fn search_key(&self) -> &[u8] {
         let name = self.user.as_bytes();
         name.strip_suffix(b"*")
-            .map_or(name, |it| it.strip_suffix(b"+").unwrap_or(it))
+            .map_or(name, |rest| rest.strip_suffix(b"+").unwrap_or(rest))
     }
 
     fn add_to(&self, summary: &mut RuleSummary) {
@@ -50,7 +50,7 @@ impl Rights {
 
     /// The rule that gives the same right to the same user, whatever its limits are.
     pub fn find_equivalent_rule(&self, rule: &Rule) -> Option<&Rule> {
-        let mut of_user = self.rules.find(rule.search_key()).map(|(_, it)| it);
+        let mut of_user = self.rules.find(rule.search_key()).map(|(_, known)| known);
         of_user.find(|known| known.eq_ignoring_quota(rule))
     }
 

@@ -18,7 +18,7 @@ pub trait TokenClaims {
 
 fn require_claim(token: &impl TokenClaims, claim: &str, wanted: &str) -> Result<(), String> {
     match token.values(claim) {
-        found if found.iter().any(|it| it == wanted) => Ok(()),
+        found if found.iter().any(|value| value == wanted) => Ok(()),
         found if found.is_empty() => Err(format!("the token lacks the claim {claim}")),
         found => Err(format!(
             "the claim {claim} is {:.200}, not {wanted:?}",
@@ -66,7 +66,7 @@ impl TrustRule {
         if self.uses_email() {
             require_claim(token, "email_verified", "true")?;
         }
-        let name = token.string(claim).filter(|it| !it.is_empty());
+        let name = token.string(claim).filter(|text| !text.is_empty());
         let name =
             escape_name(name.ok_or_else(|| format!("the claim {claim} is missing, or no string"))?);
         let room = PRINCIPAL_BYTES_MAX.saturating_sub(self.user.len() + 1);

@@ -118,7 +118,7 @@ fn is_https_url(url: &str) -> bool {
         rest.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '[')
             && rest
                 .bytes()
-                .all(|it| it.is_ascii_graphic() && !b"?#@*\\".contains(&it))
+                .all(|byte| byte.is_ascii_graphic() && !b"?#@*\\".contains(&byte))
     })
 }
 
@@ -127,11 +127,11 @@ fn loopback_host_and_path(url: &str) -> Option<(&str, &str)> {
     let rest = url.strip_prefix("http://")?;
     let host = ["127.0.0.1", "[::1]", "localhost"]
         .into_iter()
-        .find(|it| rest.starts_with(it))?;
+        .find(|host| rest.starts_with(host))?;
     let (port, path) = rest.strip_prefix(host)?.split_once('/')?;
     let is_port = port
         .strip_prefix(':')
-        .is_some_and(|it| it.parse::<u16>().is_ok());
+        .is_some_and(|digits| digits.parse::<u16>().is_ok());
     (port.is_empty() || is_port).then_some((host, path))
 }
 
@@ -174,7 +174,9 @@ impl TrustRule {
 
     /// The names of the claims that it compares.
     pub(super) fn matched_claims(&self) -> impl Iterator<Item = &str> {
-        self.claims.iter().map(|it| plain_claim_name(&it.claim))
+        self.claims
+            .iter()
+            .map(|condition| plain_claim_name(&condition.claim))
     }
 
     /// Returns what is wrong with the rule.
@@ -201,22 +203,27 @@ impl TrustRule {
             is_https_url(&self.issuer),
             "the issuer must be the exact `iss` of its tokens: a URL that begins with https://, without a query",
         )?;
-        let of_claims = self.claims.iter().flat_map(|it| [&it.claim, &it.value]);
+        let of_claims = self
+            .claims
+            .iter()
+            .flat_map(|condition| [&condition.claim, &condition.value]);
         let mut lines = of_claims
             .chain([&self.audience, &self.name_claim])
             .chain(&self.redirect_uris);
         require(
-            lines.all(|it| !it.is_empty() && !it.contains(char::is_control)),
+            lines.all(|line| !line.is_empty() && !line.contains(char::is_control)),
             "the audience, each claim and each value must be one line that is not empty",
         )?;
         require(
-            self.claims.iter().all(|it| !it.value.contains('*')),
+            self.claims
+                .iter()
+                .all(|condition| !condition.value.contains('*')),
             "claims match exactly, without `*`: match a claim that all wanted tokens share, or add several rules",
         )?;
         require(
             self.redirect_uris
                 .iter()
-                .all(|it| is_https_url(it) || loopback_host_and_path(it).is_some()),
+                .all(|uri| is_https_url(uri) || loopback_host_and_path(uri).is_some()),
             "a redirect address must begin with https:// or http://127.0.0.1/, and have no query or `*`",
         )?;
         require(
@@ -250,12 +257,12 @@ impl Rights {
 
     /// The trust rule with this ID.
     pub fn find_trust_rule(&self, id: TrustRuleId) -> Option<&TrustRule> {
-        self.trust_rules.iter().find(|it| it.id == id)
+        self.trust_rules.iter().find(|rule| rule.id == id)
     }
 
     /// Whether people or jobs sign in as this user.
     pub fn has_trust_rule_for(&self, user: &str) -> bool {
-        self.trust_rules.iter().any(|it| it.user == user)
+        self.trust_rules.iter().any(|rule| rule.user == user)
     }
 
     /// How long after its creation a signed key may be valid.
@@ -271,7 +278,11 @@ impl Rights {
 
     /// `rule` as the successor of an equivalent one, if there is any.
     pub fn as_successor(&self, rule: TrustRule) -> TrustRule {
-        match self.trust_rules.iter().find(|it| it.is_equivalent(&rule)) {
+        match self
+            .trust_rules
+            .iter()
+            .find(|known| known.is_equivalent(&rule))
+        {
             Some(known) => TrustRule {
                 id: known.id,
                 longest_key_ttl_ms: known.longest_life_ms(),
@@ -286,10 +297,18 @@ impl Rights {
         &mut self,
         rule: &TrustRule,
     ) -> Result<(), ChangeConflict> {
-        if self.trust_rules.iter().any(|it| it.conflicts_with(rule)) {
+        if self
+            .trust_rules
+            .iter()
+            .any(|known| known.conflicts_with(rule))
+        {
             return Err(ChangeConflict::OtherIssuer);
         }
-        match self.trust_rules.iter_mut().find(|it| it.id == rule.id) {
+        match self
+            .trust_rules
+            .iter_mut()
+            .find(|known| known.id == rule.id)
+        {
             Some(known) if known.is_equivalent(rule) => known.clone_from(rule),
             Some(_) => return Err(ChangeConflict::Malformed),
             None => self.trust_rules.push(rule.clone()),
@@ -302,7 +321,7 @@ impl Rights {
         id: TrustRuleId,
     ) -> Result<(), ChangeConflict> {
         self.find_trust_rule(id).ok_or(ChangeConflict::NoSuchRule)?;
-        self.trust_rules.retain(|it| it.id != id);
+        self.trust_rules.retain(|rule| rule.id != id);
         Ok(())
     }
 
@@ -314,9 +333,13 @@ impl Rights {
     pub(crate) fn missing_trust_rule_of(&self, other: &Self) -> Option<TrustRuleId> {
         let is_missing = |rule: &&TrustRule| {
             self.find_trust_rule(rule.id)
-                .is_none_or(|it| !it.is_equivalent(rule))
+                .is_none_or(|known| !known.is_equivalent(rule))
         };
-        other.trust_rules.iter().find(is_missing).map(|it| it.id)
+        other
+            .trust_rules
+            .iter()
+            .find(is_missing)
+            .map(|rule| rule.id)
     }
 }
 

@@ -21,6 +21,9 @@ use core::pin::{Pin, pin};
 use core::task::{Context, Poll, Waker};
 use core::time::Duration;
 
+/// Every name begins with this.
+pub(super) const ANY_SERVER: &str = "";
+
 const TICK: Duration = Duration::from_millis(10);
 const COMMIT_TIME: Duration = Duration::from_millis(20);
 
@@ -96,6 +99,7 @@ impl World {
             .retain(|it, _| !it.starts_with(prefix));
     }
 
+    /// Applies to requests between servers whose names begin with `from` and `to`.
     pub(super) fn add_fault(&self, from: &'static str, to: &'static str, fault: Fault) {
         self.faults.borrow_mut().push((from, to, fault));
     }
@@ -271,9 +275,9 @@ impl OwnNode for Server {
                 // The procedures treat a change that has lost a race like one that was made.
                 let result = self.apply(configure.expect, &configure.change);
                 assert!(!matches!(result, Err(Refused::Unfit(_))), "{result:?}");
-                let mark = self.shared().version();
+                let config_version = self.shared().version();
                 Reply::Decided {
-                    answer: Answer::Configured { mark },
+                    answer: Answer::Configured { config_version },
                     token: None,
                     item: None,
                     slot,

@@ -1,5 +1,6 @@
 //! The choice of a server, copies, and broken links.
 
+use super::fake_network::ANY_SERVER;
 use super::*;
 
 fn lag_at(world: &World, http: &str) -> GroupLag {
@@ -19,7 +20,7 @@ fn a_link_passes_a_silent_server_and_then_stays_or_takes_turns() {
     let caller = world.server("perth1");
     world.stop("perth");
     caller.with_state(|it| *it = GroupState::default());
-    world.add_fault("", "home1", Fault::Hangs);
+    world.add_fault(ANY_SERVER, "home1", Fault::Hangs);
     let link = || Link::to_group(&*caller, &caller.shared(), ServerGroupId::HOME);
     let began = caller.now();
     let links = [link(), link(), link().in_turn(), link().in_turn()];
@@ -44,9 +45,21 @@ fn another_cluster_is_refused_and_a_refusal_outweighs_a_failure() {
 
 #[test]
 fn a_change_arrives_by_any_single_path() {
-    let by_leader = [("perth", "home"), ("home2", ""), ("home3", "")];
-    let by_follower = [("perth", "home"), ("home1", ""), ("home3", "")];
-    let by_group = [("home", "perth"), ("perth", "home1"), ("perth2", "")];
+    let by_leader = [
+        ("perth", "home"),
+        ("home2", ANY_SERVER),
+        ("home3", ANY_SERVER),
+    ];
+    let by_follower = [
+        ("perth", "home"),
+        ("home1", ANY_SERVER),
+        ("home3", ANY_SERVER),
+    ];
+    let by_group = [
+        ("home", "perth"),
+        ("perth", "home1"),
+        ("perth2", ANY_SERVER),
+    ];
     for (blocked, seconds) in [(by_leader, 1), (by_follower, 5), (by_group, 5)] {
         let world = home_and_perth();
         for (from, to) in blocked {

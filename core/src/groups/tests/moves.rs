@@ -1,5 +1,6 @@
 //! A move from perth to oslo, whose founders the tests play.
 
+use super::fake_network::ANY_SERVER;
 use super::*;
 use crate::base::ids::{Slot, SnapshotId, ZoneId};
 use crate::base::time::ClusterTime;
@@ -73,7 +74,7 @@ fn stage_of_target(world: &World) -> GroupStage {
 #[test]
 fn a_move_begins_only_when_all_groups_know_of_it() {
     let world = home_and_perth();
-    world.add_fault("", "", Fault::Refuses);
+    world.add_fault(ANY_SERVER, ANY_SERVER, Fault::Refuses);
     plan_move(&world);
     let home = world.server("home1");
     let has_begun = || {
@@ -122,7 +123,7 @@ fn home_knows_of_a_cancellation_when_that_returns_at_either_side() {
 fn without_a_link_only_the_source_cancels() {
     let world = home_and_perth();
     let id = pause_move(&world);
-    world.add_fault("", "", Fault::Hangs);
+    world.add_fault(ANY_SERVER, ANY_SERVER, Fault::Hangs);
     let cancel = |at| world.run(cancel_move(&*world.server(at), id));
     assert!(matches!(cancel("home1"), Err(GroupError::Unavailable(_))));
     assert_eq!(cancel("perth1"), Ok(MoveOutcome::Cancelled));

@@ -1,5 +1,6 @@
 //! Groups are forgotten or replaced.
 
+use super::fake_network::ANY_SERVER;
 use super::*;
 
 const RESTORED: ClusterId = ClusterId([8; 16]);
@@ -13,7 +14,7 @@ fn check_perth(world: &World, at: &str) -> Result<StoppedGroup, GroupError> {
 fn a_group_is_not_given_up_while_one_server_answers() {
     let world = home_and_perth();
     world.stop("perth1");
-    world.add_fault("perth", "", Fault::Refuses);
+    world.add_fault("perth", ANY_SERVER, Fault::Refuses);
     assert_refused(check_perth(&world, "home1"), "runs at perth2: stop");
 }
 

@@ -33,7 +33,8 @@ impl Machine {
         &mut self,
         command: &Command,
     ) -> Option<Ref<User>> {
-        let (zone, name) = (command.zone, &*command.principal);
+        let zone = command.zone;
+        let name = &*command.principal;
         let counts = !name.is_empty() && self.level >= Level::IN_TIME;
         counts.then(|| self.users.get_or_insert(zone, name))
     }

@@ -47,7 +47,7 @@ impl Machine {
     /// Whether users or their rights may have changed since the change `last`.
     pub(crate) fn has_rights_changed_since(&self, last: ChangeId) -> bool {
         let changes = self.shared.history().rev();
-        let mut new = (1..).zip(changes.take_while(|past| past.mark.change > last));
+        let mut new = (1..).zip(changes.take_while(|past| past.config_version.change > last));
         // The history has only the latest changes.
         new.any(|(count, past)| past.change.affects_rights() || count == CONFIG_HISTORY_MAX)
     }
@@ -63,11 +63,11 @@ impl Machine {
         else {
             return false;
         };
-        let (session, checked) = ((command.zone, kill.session), command.validity.checked_fence);
-        let grants = self.session_held_locks_descending(session, None);
+        let checked = command.validity.checked_fence;
+        let grants = self.session_held_locks_descending(command.zone, kill.session, None);
         let grants = grants.take_while(|(fence, _)| Some(*fence) > checked);
         let held = grants.flat_map(|(_, keys)| keys);
-        let mut locks = held.chain(self.session_requested_locks(session));
+        let mut locks = held.chain(self.session_requested_locks(command.zone, kill.session));
         locks.any(|lock| !reach.contains(lock))
     }
 
@@ -88,7 +88,7 @@ impl Machine {
 
     pub(in crate::machine) fn may_lock(&self, zone: ZoneId, user: &[u8], key: &[u8]) -> bool {
         self.permitted_locks(zone, user, Verb::Lock)
-            .is_none_or(|it| it.contains(key))
+            .is_none_or(|permitted| permitted.contains(key))
     }
 
     /// Whether a claim is for a lock outside of `reach`.

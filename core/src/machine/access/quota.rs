@@ -45,7 +45,8 @@ impl UserAllowance<'_> {
         let Some(max) = max.map(NonZeroU32::get).filter(|max| !fits(*max)) else {
             return Ok(());
         };
-        let (user, zone) = (self.user.into(), self.zone.into());
+        let user = self.user.into();
+        let zone = self.zone.into();
         Err(Refusal::UserFull(Box::new(UserFull { user, zone, max })))
     }
 }
@@ -80,14 +81,15 @@ impl Machine {
         self.users.subtract_from_lock_count(user, count);
         let Some(user) = user
             .map(|at| self.users.at(at))
-            .filter(|it| self.has_pool_claims(it.zone))
+            .filter(|user| self.has_pool_claims(user.zone))
         else {
             return;
         };
         let passed = len_to_u64(user.locks)..len_to_u64(user.locks + count);
         let allowance = self.user_allowance(user.zone, &user.name);
-        if allowance.is_some_and(|it| {
-            it.limits
+        if allowance.is_some_and(|allowance| {
+            allowance
+                .limits
                 .lock_limits()
                 .any(|max| passed.contains(&max.get().into()))
         }) {

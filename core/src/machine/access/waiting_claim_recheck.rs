@@ -55,7 +55,9 @@ impl Machine {
         let Some(recheck) = self.recheck else {
             return;
         };
-        let (mut claims, mut keys, mut last) = (Vec::new(), 0, None);
+        let mut claims = Vec::new();
+        let mut keys = 0;
+        let mut last = None;
         for (at, ticket) in self.unchecked_claims(recheck) {
             claims.push(at);
             keys += self.claimed_lock_count(at);

@@ -91,7 +91,7 @@ impl Machine {
     pub(crate) fn booking_owner(&self, zone: ZoneId, id: TicketId) -> Option<&[u8]> {
         self.tickets
             .get(zone, &id)
-            .filter(|it| it.is_detached())
+            .filter(|ticket| ticket.is_detached())
             .map(Ticket::owner_name)
     }
 
@@ -102,7 +102,7 @@ impl Machine {
     ) -> Result<(), Refusal> {
         let earlier = self
             .booking_request(command)
-            .and_then(|it| self.remembered_outcome(command.zone, it));
+            .and_then(|request| self.remembered_outcome(command.zone, request));
         match earlier {
             Some(RequestOutcome::Waiting(at)) if self.is_ticket_alive(self.tickets.at(*at)) => {
                 Err(Refusal::Owned { by: Vec::new() })
@@ -160,7 +160,7 @@ impl Machine {
             let BookingState::Waiting(rule) = state else {
                 return true;
             };
-            rule.is_some_and(|it| self.shared.rights().find_trust_rule(it).is_none())
+            rule.is_some_and(|rule| self.shared.rights().find_trust_rule(rule).is_none())
                 || self
                     .removed_users
                     .contains(delegating_service_of(user).as_bytes())
@@ -171,7 +171,7 @@ impl Machine {
     pub fn describe_waiting_bookings(&self) -> impl Iterator<Item = String> {
         let tickets = self.tickets.iter().map(|(_, ticket)| ticket);
         tickets
-            .filter(|it| it.is_detached() && self.is_ticket_alive(it))
+            .filter(|ticket| ticket.is_detached() && self.is_ticket_alive(ticket))
             .filter_map(|ticket| {
                 let target = match ticket.pool_class() {
                     Some(class) => format!("the pool {}", class.pool),

@@ -59,7 +59,10 @@ impl OpenOffer {
 impl Ticket {
     /// Short if a server has a client of the claim, and longer if a client has to come back.
     fn offer_timeout(&self) -> Duration {
-        let is_connected = self.presence.as_ref().is_some_and(|it| !it.is_polling);
+        let is_connected = self
+            .presence
+            .as_ref()
+            .is_some_and(|presence| !presence.is_polling);
         Duration::from_millis(if is_connected { ANSWER_MS } else { OFFER_MS })
     }
 
@@ -68,7 +71,7 @@ impl Ticket {
         match self
             .presence
             .as_ref()
-            .is_some_and(|it| it.is_possibly_present())
+            .is_some_and(|presence| presence.is_possibly_present())
         {
             true => self.deadline.min(now.plus(POSITION_RETENTION)),
             false => now.plus(Duration::from_millis(OFFER_MS)),
@@ -111,13 +114,14 @@ impl Machine {
     /// All offers whose time the leader measures. Walks all waiting claims.
     pub(crate) fn open_offers(&self) -> Vec<OpenOffer> {
         let tickets = self.tickets.iter().map(|(_, ticket)| ticket);
-        let offered = tickets.filter(|it| it.offered && self.leader_measures_offer_to(it));
+        let offered =
+            tickets.filter(|ticket| ticket.offered && self.leader_measures_offer_to(ticket));
         let mut offers = Vec::from_iter(offered.map(OpenOffer::of));
         // Only its deadline tells that an offer was extended.
         let short_end = self
             .stamp
             .plus(Duration::from_millis(ANSWER_MS + OFFER_RESERVE_MS));
-        for offer in offers.iter_mut().filter(|it| it.until > short_end) {
+        for offer in offers.iter_mut().filter(|offer| offer.until > short_end) {
             offer.timeout = Duration::from_millis(OFFER_MS);
         }
         offers

@@ -127,7 +127,8 @@ fn request_content_hash(command: &Command, scratch: &mut Vec<u8>) -> u64 {
         }
         // An earlier attempt of the same request may have lost the cause, below the third level.
         Operation::ReportFailure { key, fence, .. } => {
-            let (key, fence) = (key.clone(), *fence);
+            let key = key.clone();
+            let fence = *fence;
             write_log_encoding(scratch, &Operation::FailAttempt { key, fence });
         }
         operation => write_log_encoding(scratch, operation),
@@ -205,8 +206,10 @@ fn write_claim_hash_input(scratch: &mut Vec<u8>, acquire: &Acquire) {
 }
 
 fn write_force_hash_input(scratch: &mut Vec<u8>, force: &Force) {
-    let (key, cause) = (force.key.as_bytes(), &force.cause);
-    let (key_len, by_len) = (len_to_u64(key.len()), len_to_u64(cause.by.len()));
+    let key = force.key.as_bytes();
+    let cause = &force.cause;
+    let key_len = len_to_u64(key.len());
+    let by_len = len_to_u64(cause.by.len());
     if let Some(after_ms) = force.after_ms {
         write_kind_and_numbers(scratch, 18, &[after_ms]);
     }
@@ -331,7 +334,7 @@ impl Machine {
                 Answer::Refused(Refusal::Outdated)
             }
             // A booking is found by the record of its request, so it needs a key.
-            RetryIdentity::None if matches!(&command.operation, Operation::Acquire(it) if it.detached) =>
+            RetryIdentity::None if matches!(&command.operation, Operation::Acquire(claim) if claim.detached) =>
             {
                 let id = RequestId::new(origin.to_u64().into()).of_user(b"");
                 self.execute_keyed_request(origin, command, id)
@@ -339,7 +342,7 @@ impl Machine {
             RetryIdentity::None => {
                 let (answer, outcome) =
                     self.execute_operation(origin, command, RequestSource::Anonymous);
-                self.record_waiter_presence(outcome.as_ref(), (command, false));
+                self.record_waiter_presence(outcome.as_ref(), command, false);
                 answer
             }
             RetryIdentity::Key(id) => self.execute_keyed_request(origin, command, id),
@@ -383,7 +386,7 @@ impl Machine {
                 self.requests.set_token_unissued(at, false);
                 self.on_granted_claim_retried(RequestSource::Key(at), command);
                 let outcome = self.requests.at(at).outcome.clone();
-                self.record_waiter_presence(Some(&outcome), (command, true));
+                self.record_waiter_presence(Some(&outcome), command, true);
                 return self.replay_answer(&self.requests.at(at).outcome, command);
             }
         }
@@ -406,7 +409,7 @@ impl Machine {
         if !bound {
             self.start_request_expiry(at);
         }
-        self.record_waiter_presence(Some(&outcome), (command, false));
+        self.record_waiter_presence(Some(&outcome), command, false);
         answer
     }
 
@@ -471,8 +474,9 @@ impl Machine {
             if self.is_late_claim_retry(&known.outcome, command) {
                 return Answer::Refused(Refusal::Outdated);
             }
-            let (from, outcome) = (RequestSource::Session(at, seq), known.outcome.clone());
-            self.record_waiter_presence(Some(&outcome), (command, true));
+            let from = RequestSource::Session(at, seq);
+            let outcome = known.outcome.clone();
+            self.record_waiter_presence(Some(&outcome), command, true);
             self.on_granted_claim_retried(from, command);
             // The claim may have ended since.
             let outcome = self.request_outcome_mut(from).cloned().unwrap_or(outcome);
@@ -497,7 +501,7 @@ impl Machine {
                     outcome,
                 },
             );
-            self.record_waiter_presence(Some(&numbered), (command, false));
+            self.record_waiter_presence(Some(&numbered), command, false);
         }
         answer
     }
@@ -512,10 +516,11 @@ impl Machine {
     fn record_waiter_presence(
         &mut self,
         outcome: Option<&RequestOutcome>,
-        (command, is_retry): (&Command, bool),
+        command: &Command,
+        is_retry: bool,
     ) {
         if let Some(RequestOutcome::Waiting(ticket)) = outcome {
-            self.on_waiter_request(*ticket, (command.command_id, is_retry));
+            self.on_waiter_request(*ticket, command.command_id, is_retry);
         }
     }
 

@@ -99,13 +99,17 @@ impl Machine {
     /// Turns the support of all servers into one that no server can shorten. The servers of the group
     /// from which a session has moved may still answer its pings, and new ones have their numbers.
     pub(in crate::machine) fn seal_session_support(&mut self) {
-        let (node, boot, seq) = (NodeId::default(), Boot::default(), 0);
+        let node = NodeId::default();
+        let boot = Boot::default();
+        let seq = 0;
         let all = self.sessions.iter();
-        let bound = all.filter(|(_, it)| it.connections.is_some() && it.ending.is_none());
+        let bound =
+            all.filter(|(_, session)| session.connections.is_some() && session.ending.is_none());
         for at in Vec::from_iter(bound.map(|(at, _)| at)) {
             self.sessions.update(at, |session| {
                 if let Some(connections) = &mut session.connections {
-                    let (report, until) = (CommandId { node, boot, seq }, connections.deadline());
+                    let report = CommandId { node, boot, seq };
+                    let until = connections.deadline();
                     connections.servers = Vec::from([ServerSupport { report, until }]);
                 }
             });

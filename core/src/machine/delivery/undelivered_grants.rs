@@ -76,7 +76,8 @@ impl Machine {
         undelivered: UndeliveredGrant,
         by: CommandId,
     ) -> Result<Answer, Refusal> {
-        let (fence, seq) = (undelivered.fence, undelivered.request);
+        let fence = undelivered.fence;
+        let seq = undelivered.request;
         let request = CommandId { seq, ..by };
         let found = self.live_grant_by_fence(zone, fence);
         let unknown = found.filter(|at| self.remove_answered_request(*at, request));

@@ -142,7 +142,11 @@ impl Ticket {
 
     /// Whether a client that needs no connection has missed an offer, and must repeat the claim.
     pub(in crate::machine) fn awaits_polling_client(&self) -> bool {
-        self.is_passed_over() && self.presence.as_ref().is_some_and(|it| it.is_polling)
+        self.is_passed_over()
+            && self
+                .presence
+                .as_ref()
+                .is_some_and(|presence| presence.is_polling)
     }
 
     /// Whether others go before this claim until a client of it is there again.
@@ -158,7 +162,8 @@ impl Machine {
     pub(in crate::machine) fn on_waiter_request(
         &mut self,
         at: Ref<Ticket>,
-        (command_id, is_retry): (CommandId, bool),
+        command_id: CommandId,
+        is_retry: bool,
     ) {
         let ticket = self.tickets.at(at);
         let counts =
@@ -186,10 +191,11 @@ impl Machine {
 
     pub(in crate::machine) fn confirm_offer(
         &mut self,
-        (zone, id): (ZoneId, TicketId),
+        zone: ZoneId,
+        id: TicketId,
         command_id: CommandId,
     ) -> Result<Answer, Refusal> {
-        let waiting = self.on_waiter_confirmed((zone, id), command_id);
+        let waiting = self.on_waiter_confirmed(zone, id, command_id);
         let at = waiting.ok_or(Refusal::NoSuchTicket)?;
         let ticket = self.tickets.at(at);
         if ticket.offered && !ticket.has_caller_at(command_id.node) {
@@ -224,7 +230,8 @@ impl Machine {
     /// Notes that a server confirms its client of a claim. Returns the claim if it still waits.
     fn on_waiter_confirmed(
         &mut self,
-        (zone, id): (ZoneId, TicketId),
+        zone: ZoneId,
+        id: TicketId,
         command_id: CommandId,
     ) -> Option<Ref<Ticket>> {
         let at = self.tickets.find(zone, &id)?;
@@ -256,7 +263,8 @@ impl Machine {
         if !self.waits_past_deadline(ticket) && !self.can_extend_worker_wait(ticket) {
             return false;
         }
-        let (zone, id) = (ticket.zone, ticket.id);
+        let zone = ticket.zone;
+        let id = ticket.id;
         self.expire_ticket(at);
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false);
@@ -332,8 +340,9 @@ impl Machine {
         // otherwise a long queue would lose its order when a server restarts.
         let mut visits = DEADLOCK_VISITS_MAX;
         let refusal = self.check_deadlock(new_claim, &mut visits).err();
-        let refusal = refusal
-            .filter(|it| matches!(it, Refusal::Deadlock { .. }) && !ticket.can_switch_locks());
+        let refusal = refusal.filter(|refusal| {
+            matches!(refusal, Refusal::Deadlock { .. }) && !ticket.can_switch_locks()
+        });
         self.spend_deadlock_visits(visits);
         refusal
     }
@@ -342,7 +351,8 @@ impl Machine {
     /// to the number of `last`.
     pub(in crate::machine) fn on_caller_left(
         &mut self,
-        (zone, id): (ZoneId, TicketId),
+        zone: ZoneId,
+        id: TicketId,
         last: CommandId,
         returns: bool,
     ) -> Result<Answer, Refusal> {
@@ -417,7 +427,8 @@ impl Machine {
     /// Whether a client may still wait for this claim, as far as the log knows. Removes servers
     /// that have none for certain: they restarted, left the cluster, or take no clients.
     pub(in crate::machine) fn prune_and_check_callers(&mut self, at: Ref<Ticket>) -> bool {
-        let (command_ids, shared) = (&self.applied_commands, &self.shared);
+        let command_ids = &self.applied_commands;
+        let shared = &self.shared;
         let is_over = |command_id: &CommandId| {
             let newer = command_ids
                 .get(&command_id.node)
@@ -602,7 +613,8 @@ impl Machine {
     /// Moves a claim to the position that it has in this state, and marks its locks for
     /// [`Self::serve_marked_locks`].
     fn requeue_with_presence(&mut self, at: Ref<Ticket>, state: PresenceState) {
-        let (now, was_offered) = (self.stamp, self.tickets.at(at).offered);
+        let now = self.stamp;
+        let was_offered = self.tickets.at(at).offered;
         self.update_and_requeue_ticket(at, |ticket| {
             ticket.offered = false;
             if let Some(callers) = &mut ticket.presence {

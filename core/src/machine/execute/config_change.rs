@@ -23,19 +23,19 @@ impl Machine {
             Ok((_, Some(_))) if self.is_command_outdated(command) => {
                 Answer::Refused(Refusal::Outdated)
             }
-            Ok((mark, next)) => {
+            Ok((config_version, next)) => {
                 if let Some(mut next) = next {
                     if self.level >= Level::VERSION_0_4 {
                         next.set_warning_of_new_key(&self.shared, self.stamp);
                     }
                     if self.level >= Level::VERSION_0_5 {
-                        next.set_deadline_of_new_key(&self.shared, |it| self.time_of_day(it));
+                        next.set_deadline_of_new_key(&self.shared, |stamp| self.time_of_day(stamp));
                     }
                     self.install_config(next, self.stamp);
                     self.record_config_change(&command.principal);
                     self.continue_claim_recheck();
                 }
-                Answer::Configured { mark }
+                Answer::Configured { config_version }
             }
             Err(refusal) => Answer::Refused(refusal),
         }
@@ -93,7 +93,8 @@ impl Machine {
             let reason = "some servers run a version without groups: upgrade them first";
             return Err(Refusal::Invalid { what: reason });
         }
-        if matches!(change, Change::Group(it) if self.level < it.required_level()) {
+        if matches!(change, Change::Group(group_change) if self.level < group_change.required_level())
+        {
             let reason = "some servers run a version before 0.3: upgrade them first";
             return Err(Refusal::Invalid { what: reason });
         }
@@ -104,8 +105,8 @@ impl Machine {
             Ok(next) => Ok((next.version(), Some(next))),
             Err(Refused::Moved { now }) => {
                 let made = self.shared.version_made_by(by, *expect, change);
-                let mark = made.ok_or(Refusal::ConfigMoved { now })?;
-                Ok((mark, None))
+                let config_version = made.ok_or(Refusal::ConfigMoved { now })?;
+                Ok((config_version, None))
             }
             Err(Refused::Unfit(message)) => Err(Refusal::ConfigUnfit { why: message }),
         }

@@ -27,7 +27,9 @@ impl Machine {
         let lane = Lane::new(header.zone, header.is_renewal());
         let of_whole = || {
             let command = header.decode();
-            command.map_or(0, |it| self.extra_apply_cost(it.zone, &it.operation))
+            command.map_or(0, |command| {
+                self.extra_apply_cost(command.zone, &command.operation)
+            })
         };
         (
             lane,

@@ -84,7 +84,8 @@ impl Machine {
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, ticket);
         if acquire.parts.indirect().is_some() {
             return self.dry_run_indirect_claim(
-                (command, acquire),
+                command,
+                acquire,
                 queue_key,
                 ChannelSearch::for_dry_run(),
             );
@@ -112,7 +113,7 @@ impl Machine {
                 if let DryRun::Wait { position, .. } = &mut queued
                     && let Some(class) = PoolClass::of(&command.principal, acquire)
                 {
-                    let candidates = acquire.parts.iter().map(|it| it.key.as_bytes());
+                    let candidates = acquire.parts.iter().map(|part| part.key.as_bytes());
                     *position =
                         self.position_in_pool(zone, &class, queue_key, candidates, *position);
                 }
@@ -132,7 +133,7 @@ impl Machine {
             LogPosition::first_after(self.applied).ticket_id(),
         );
         let mut visits = self.limits.deadlock_visits;
-        let plan = self.plan_conversion((zone, convert), queue_key, session, &mut visits);
+        let plan = self.plan_conversion(zone, convert, queue_key, session, &mut visits);
         let (grant, changes, course) = plan?;
         Ok(match course {
             ConversionStep::Downgrade | ConversionStep::Upgrade => {

@@ -100,16 +100,17 @@ impl Machine {
     /// it. The refusal is `Outdated` if the search for a channel is unfinished.
     pub(in crate::machine) fn resolve_indirect_locks(
         &self,
-        (zone, requested): (ZoneId, &LockSet),
-        (queue_key, stands): (QueueKey, Option<&[u8]>),
+        zone: ZoneId,
+        requested: &LockSet,
+        queue_key: QueueKey,
+        stands: Option<&[u8]>,
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
         let own = requested.last();
         let permits = (own.mode == Mode::Shared).then(|| own.key.limit_permits());
         let Some(n) = permits.flatten() else {
             let is_next = self.can_take_part_now(zone, queue_key, own);
-            let found =
-                is_next.then(|| self.find_next_channel((zone, &own.key), queue_key, search));
+            let found = is_next.then(|| self.find_next_channel(zone, &own.key, queue_key, search));
             let found = found
                 .transpose()
                 .map_err(|SearchUnfinished| Refusal::Outdated)?;
@@ -161,8 +162,10 @@ impl Machine {
     /// Decides whether a new indirect claim is served at once, waits, or is refused.
     pub(in crate::machine) fn plan_indirect_claim(
         &self,
-        (command, acquire): (&Command, &Acquire),
-        (requested, queue_key): (&LockSet, QueueKey),
+        command: &Command,
+        acquire: &Acquire,
+        requested: &LockSet,
+        queue_key: QueueKey,
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
         let zone = command.zone;
@@ -177,7 +180,7 @@ impl Machine {
             &acquire.parts,
         )?;
         self.check_required_limits_apply(zone, acquire)?;
-        let resolved = self.resolve_indirect_locks((zone, requested), (queue_key, None), search)?;
+        let resolved = self.resolve_indirect_locks(zone, requested, queue_key, None, search)?;
         self.check_indirect_claim_fits(command, acquire, queue_key, resolved)
     }
 
@@ -220,14 +223,20 @@ impl Machine {
         acquire: &Acquire,
         from: RequestSource,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
-        let (zone, requested) = (command.zone, acquire.requested_locks());
+        let zone = command.zone;
+        let requested = acquire.requested_locks();
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, origin.ticket_id());
-        let own = (zone, &requested.last().key);
-        let (plan, passed) = self.run_channel_search(own, |machine, search| {
-            machine.plan_indirect_claim((command, acquire), (&requested, queue_key), search)
-        });
+        let (plan, passed) =
+            self.run_channel_search(zone, &requested.last().key, |machine, search| {
+                machine.plan_indirect_claim(command, acquire, &requested, queue_key, search)
+            });
         self.budget.spend_search_visits(passed);
-        let resolved = match self.check_against_deferred_claims(own, queue_key, plan) {
+        let resolved = match self.check_against_deferred_claims(
+            zone,
+            &requested.last().key,
+            queue_key,
+            plan,
+        ) {
             // Proposed again in each entry, it would time out before a long search ends.
             Err(Refusal::Outdated) if self.can_search_while_waiting(acquire) => {
                 let workers = ResolvedLocks::Blocked(requested.last().clone());
@@ -265,10 +274,10 @@ impl Machine {
         match resolved {
             ResolvedLocks::Free { parts, turn } => {
                 turn.iter()
-                    .for_each(|it| self.items.advance_round_robin(zone, it));
+                    .for_each(|turn| self.items.advance_round_robin(zone, turn));
                 let mut claimed = self.ensure_lock_records(zone, &parts);
                 self.charge_rate_limits(zone, &options.holder, &mut claimed);
-                let grant = self.grant_without_waiting(&claimed, options, (command, from));
+                let grant = self.grant_without_waiting(&claimed, options, command, from);
                 self.granted_answer(grant, client_visible_locks(parts))
             }
             ResolvedLocks::Blocked(part) => {
@@ -277,8 +286,15 @@ impl Machine {
                 options.requested = Some(Box::new(LockSet::from_sorted(
                     requested.iter().map(Part::copied),
                 )));
-                let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Acquire(options));
-                self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from)
+                let action = TicketAction::Acquire(options);
+                self.enqueue_claim(
+                    &claimed,
+                    origin.ticket_id(),
+                    zone,
+                    acquire.wait_ms,
+                    action,
+                    from,
+                )
             }
         }
     }
@@ -286,13 +302,14 @@ impl Machine {
     /// What would become of a new indirect claim. The refusal is `Outdated` if the search is unfinished.
     pub(in crate::machine) fn dry_run_indirect_claim(
         &self,
-        (command, acquire): (&Command, &Acquire),
+        command: &Command,
+        acquire: &Acquire,
         queue_key: QueueKey,
         mut search: ChannelSearch,
     ) -> Result<DryRun, Refusal> {
         let requested = acquire.requested_locks();
         let resolved =
-            self.plan_indirect_claim((command, acquire), (&requested, queue_key), &mut search);
+            self.plan_indirect_claim(command, acquire, &requested, queue_key, &mut search);
         Ok(match resolved? {
             ResolvedLocks::Free { parts, .. } => DryRun::Get(client_visible_locks(parts)),
             ResolvedLocks::Blocked(part) => {
@@ -353,23 +370,21 @@ impl Machine {
     /// The locks of a waiting indirect claim, as things are.
     pub(in crate::machine) fn resolve_ticket_locks(
         &self,
-        (ticket, requested): (&Ticket, &LockSet),
+        ticket: &Ticket,
+        requested: &LockSet,
         search: &mut ChannelSearch,
     ) -> Result<ResolvedLocks, Refusal> {
         let stands = self.claimed_locks(ticket).next();
         let stands = stands.map(|claimed| &*self.locks.at(claimed.lock).key);
-        self.resolve_indirect_locks(
-            (ticket.zone, requested),
-            (ticket.queue_key(), stands),
-            search,
-        )
+        self.resolve_indirect_locks(ticket.zone, requested, ticket.queue_key(), stands, search)
     }
 
     /// The locks of an indirect claim that is first in its queue. `None` if that is left to a later entry.
     fn resolve_first_waiter_locks(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, requested): (Ref<Ticket>, &LockSet),
+        at: Ref<Ticket>,
+        requested: &LockSet,
     ) -> Option<Result<ResolvedLocks, Refusal>> {
         // An unfinished search uses none of the entry's keys, which are also for what is due.
         let may_resume = requested.is_for_item() && self.has_search_cache();
@@ -386,8 +401,8 @@ impl Machine {
         }
         let zone = self.tickets.at(at).zone;
         let (resolved, passed) =
-            self.run_channel_search((zone, &requested.last().key), |machine, search| {
-                machine.resolve_ticket_locks((machine.tickets.at(at), requested), search)
+            self.run_channel_search(zone, &requested.last().key, |machine, search| {
+                machine.resolve_ticket_locks(machine.tickets.at(at), requested, search)
             });
         self.budget.spend_channel_steps(passed);
         if matches!(resolved, Err(Refusal::Outdated)) {
@@ -406,11 +421,13 @@ impl Machine {
     pub(in crate::machine) fn serve_indirect_claim(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, requested): (Ref<Ticket>, &LockSet),
+        at: Ref<Ticket>,
+        requested: &LockSet,
     ) {
-        let (zone, turn) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
+        let zone = self.tickets.at(at).zone;
+        let turn = self.tickets.at(at).queue_key();
         let lock = self.queues.at(queue).lock;
-        self.serve_or_requeue_claim(queue, (at, requested));
+        self.serve_or_requeue_claim(queue, at, requested);
         // The next claim goes before the marked workers, which would skip the channels of its counter.
         let has_workers =
             self.has_search_cache() && self.workers.distinct_request_count_in(zone) > 0;
@@ -425,10 +442,12 @@ impl Machine {
     fn serve_or_requeue_claim(
         &mut self,
         queue: Ref<WaitQueue>,
-        (at, requested): (Ref<Ticket>, &LockSet),
+        at: Ref<Ticket>,
+        requested: &LockSet,
     ) {
-        let (zone, queue_key) = (self.tickets.at(at).zone, self.tickets.at(at).queue_key());
-        let Some(resolved) = self.resolve_first_waiter_locks(queue, (at, requested)) else {
+        let zone = self.tickets.at(at).zone;
+        let queue_key = self.tickets.at(at).queue_key();
+        let Some(resolved) = self.resolve_first_waiter_locks(queue, at, requested) else {
             return;
         };
         let (parts, turn) = match resolved {
@@ -439,7 +458,7 @@ impl Machine {
         if self.shared.access(zone) == Access::Frozen {
             return self.refuse_ticket(at, self.closed_zone_refusal(zone));
         }
-        match self.find_earlier_worker((zone, queue_key), &parts) {
+        match self.find_earlier_worker(zone, queue_key, &parts) {
             Ok(Some(workers)) => {
                 self.marked_locks.push_front(self.queues.at(queue).lock);
                 return self.marked_locks.push_front(workers);
@@ -457,7 +476,7 @@ impl Machine {
         if needs_no_offer || self.pass_over_unless_present(at) {
             self.spend_lock_budget(parts.len() - 1);
             turn.iter()
-                .for_each(|it| self.items.advance_round_robin(zone, it));
+                .for_each(|turn| self.items.advance_round_robin(zone, turn));
             self.requeue_at_locks(at, &parts);
             if needs_no_offer {
                 self.grant_ticket(at);
@@ -475,7 +494,10 @@ impl Machine {
         let Some(own) = own.filter(|_| self.level >= Level::VERSION_0_3) else {
             return false;
         };
-        let offered: Vec<Ref<Lock>> = self.claimed_locks(ticket).map(|it| it.lock).collect();
+        let offered: Vec<Ref<Lock>> = self
+            .claimed_locks(ticket)
+            .map(|claimed| claimed.lock)
+            .collect();
         let mut keys = offered.iter().map(|at| &*self.locks.at(*at).key);
         let channel = keys.find(|key| KeyKind::of(key) == KeyKind::Channel);
         let pairs = channel.unwrap_or(own.key.as_bytes());
@@ -524,7 +546,7 @@ impl Machine {
                 .applicable_counters(limit.zone, own.key.as_bytes(), n)
                 .ok()?;
             let is_of_limit =
-                |it: &Part| reserved_pair_text(it.key.as_bytes(), LIMIT_NAME) == &*limit.name;
+                |part: &Part| reserved_pair_text(part.key.as_bytes(), LIMIT_NAME) == &*limit.name;
             counters.into_iter().find(is_of_limit)
         });
         let Some(counter) = counter else {
@@ -558,6 +580,6 @@ fn client_visible_locks(parts: Vec<Part>) -> LockSet {
     LockSet::from_sorted(
         parts
             .into_iter()
-            .filter(|it| !is_limit_counter(it.key.as_bytes())),
+            .filter(|part| !is_limit_counter(part.key.as_bytes())),
     )
 }

@@ -86,7 +86,7 @@ impl Machine {
         if next <= self.level {
             None
         } else if !next.needs_storing()
-            || members.all(|it| self.has_stored_upgrade_level(it.node, next))
+            || members.all(|member| self.has_stored_upgrade_level(member.node, next))
         {
             Some(LevelNotice::Raise { level })
         } else {

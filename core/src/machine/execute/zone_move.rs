@@ -34,7 +34,7 @@ impl Machine {
     /// The fence above which a zone makes its next grant.
     pub(in crate::machine) fn highest_fence_in(&self, zone: ZoneId) -> Fence {
         let removed = self.shared.directory().fence_of_removed_zones();
-        let granted = self.zones.get(&zone).map(|it| it.fence);
+        let granted = self.zones.get(&zone).map(|state| state.fence);
         granted.unwrap_or(self.fence_floor.max(removed))
     }
 
@@ -51,8 +51,12 @@ impl Machine {
 
     /// Finds the removed zones and those of other groups that have records here.
     pub(in crate::machine) fn find_departed_zones(&mut self) {
-        let (zones, directory) = (self.zones.keys(), self.shared.directory());
-        self.departed = zones.filter(|it| !directory.owns(**it)).copied().collect();
+        let zones = self.zones.keys();
+        let directory = self.shared.directory();
+        self.departed = zones
+            .filter(|zone| !directory.owns(**zone))
+            .copied()
+            .collect();
     }
 
     /// Removes records of a departed zone, as far as the budget allows.

@@ -56,10 +56,8 @@ impl Machine {
             if turns.is_empty() {
                 return;
             }
-            let (share, first) = (
-                self.budget.share_per_turn(turns.len()),
-                first_turn_index(slot, turns.len()),
-            );
+            let share = self.budget.share_per_turn(turns.len());
+            let first = first_turn_index(slot, turns.len());
             turns.rotate_left(first);
             for turn in turns {
                 self.budget.begin_zone_turn(share);

@@ -60,7 +60,7 @@ impl DeferredWork {
 
     pub(in crate::machine) fn has_ended_session_in(&self, zone: ZoneId) -> bool {
         let mut tasks = self.0.get(&zone).into_iter().flatten();
-        tasks.any(|it| matches!(it, DeferredTask::Session(_)))
+        tasks.any(|task| matches!(task, DeferredTask::Session(_)))
     }
 
     pub(in crate::machine) fn push(&mut self, zone: ZoneId, work: DeferredTask) {
@@ -83,7 +83,7 @@ impl Machine {
         let deferred = self.deferred.iter().map(|work| match work {
             DeferredTask::Queue(_) => UnfinishedWork::Queue,
             DeferredTask::Session(_) => UnfinishedWork::Session,
-            DeferredTask::Review(_) => UnfinishedWork::LimitReview,
+            DeferredTask::Review(..) => UnfinishedWork::LimitReview,
             DeferredTask::TaintReview(_) => UnfinishedWork::TaintReview,
             DeferredTask::DeviceSweep(_) => UnfinishedWork::DeviceSweep,
         });
@@ -96,7 +96,7 @@ impl Machine {
             _ if self.level < Level::SENDER_TIME => ZoneId::default(),
             DeferredTask::Queue(at) => self.locks.at(self.queues.at(at).lock).zone,
             DeferredTask::Session(at) => self.sessions.at(at).zone,
-            DeferredTask::Review((zone, _))
+            DeferredTask::Review(zone, _)
             | DeferredTask::TaintReview(zone)
             | DeferredTask::DeviceSweep(zone) => zone,
         };
@@ -126,7 +126,7 @@ impl Machine {
             match work {
                 DeferredTask::Session(session) => self.clean_up_session(session),
                 DeferredTask::Queue(queue) => self.resume_postponed_queue(queue),
-                DeferredTask::Review(limit) => self.continue_limit_review(limit),
+                DeferredTask::Review(zone, limit_id) => self.continue_limit_review(zone, limit_id),
                 DeferredTask::TaintReview(zone) => self.continue_taint_review(zone),
                 DeferredTask::DeviceSweep(zone) => self.continue_sweep(zone),
             }

@@ -158,16 +158,22 @@ impl Machine {
 
     fn audit_deferred_work(&self) -> AuditResult {
         let sessions = self.sessions.iter();
-        let over = sessions.filter(|(_, it)| it.ending.is_some()).count();
+        let over = sessions
+            .filter(|(_, session)| session.ending.is_some())
+            .count();
         let working = self
             .deferred
             .iter()
-            .filter(|it| matches!(it, DeferredTask::Session(_)));
+            .filter(|task| matches!(task, DeferredTask::Session(_)));
         ensure(
             working.count() == over,
             "a session that is over is being worked on",
         )?;
-        let queues = self.queues.iter().filter(|(_, it)| it.is_deferred).count();
+        let queues = self
+            .queues
+            .iter()
+            .filter(|(_, queue)| queue.is_deferred)
+            .count();
         ensure(
             queues + over + self.reviews.len() + self.taint_reviews.len() + self.sweeps.len()
                 == self.deferred.len(),

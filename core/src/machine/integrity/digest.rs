@@ -65,9 +65,9 @@ impl DigestInput<'_> {
         self.write_number(number.unwrap_or_default());
     }
 
-    pub(in crate::machine) fn write_config_version(&mut self, mark: ConfigVersion) {
-        self.write_number(mark.change.get());
-        self.write_number(mark.hash);
+    pub(in crate::machine) fn write_config_version(&mut self, config_version: ConfigVersion) {
+        self.write_number(config_version.change.get());
+        self.write_number(config_version.hash);
     }
 
     pub(in crate::machine) fn write_session(&mut self, session: Option<SessionId>) {

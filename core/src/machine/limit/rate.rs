@@ -48,9 +48,9 @@ impl Machine {
         };
         let counters = self.applicable_counters(zone, own.as_bytes(), permits);
         let counters = counters.iter().flatten();
-        let full = counters.filter(|it| !self.can_take_part_now(zone, queue_key, it));
-        let refusals = full.map(|it| self.limit_full_refusal(zone, queue_key, it));
-        let later = refusals.filter(|it| it.retry_after_ms() > first.retry_after_ms());
+        let full = counters.filter(|part| !self.can_take_part_now(zone, queue_key, part));
+        let refusals = full.map(|part| self.limit_full_refusal(zone, queue_key, part));
+        let later = refusals.filter(|refusal| refusal.retry_after_ms() > first.retry_after_ms());
         later.max_by_key(Refusal::retry_after_ms).unwrap_or(first)
     }
 
@@ -69,7 +69,7 @@ impl Machine {
                 counters
                     .iter()
                     .flatten()
-                    .any(|it| self.rate_period(grant.zone, it.key.as_bytes()).is_some())
+                    .any(|part| self.rate_period(grant.zone, part.key.as_bytes()).is_some())
             })
     }
 
@@ -108,8 +108,12 @@ impl Machine {
             user: None,
         };
         let at = self.grants.insert(record, &mut self.sessions);
-        let hold = (counter.lock, counter.packed_mode);
-        self.grants
-            .add_hold(at, hold, &mut self.locks, &self.queues);
+        self.grants.add_hold(
+            at,
+            counter.lock,
+            counter.packed_mode,
+            &mut self.locks,
+            &self.queues,
+        );
     }
 }

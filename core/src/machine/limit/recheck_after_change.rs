@@ -42,8 +42,8 @@ impl LimitReviews {
         self.0.len()
     }
 
-    pub(in crate::machine) fn get(&self, limit: (ZoneId, u64)) -> Option<&LimitReview> {
-        self.0.get(&limit)
+    pub(in crate::machine) fn get(&self, zone: ZoneId, limit_id: u64) -> Option<&LimitReview> {
+        self.0.get(&(zone, limit_id))
     }
 
     /// Adds a review, and returns the work for it. `None` if its limit had one.
@@ -52,9 +52,9 @@ impl LimitReviews {
         zone: ZoneId,
         review: LimitReview,
     ) -> Option<DeferredTask> {
-        let limit = (zone, limit_name_hash(&review.name));
-        let is_new = self.0.insert(limit, review).is_none();
-        is_new.then_some(DeferredTask::Review(limit))
+        let limit_id = limit_name_hash(&review.name);
+        let is_new = self.0.insert((zone, limit_id), review).is_none();
+        is_new.then_some(DeferredTask::Review(zone, limit_id))
     }
 
     pub(in crate::machine) fn has_review_in_zone(&self, zone: ZoneId) -> bool {
@@ -64,27 +64,31 @@ impl LimitReviews {
     /// Whether a lock is a counter at whose limit claims before `turn` may be unvisited.
     pub(in crate::machine) fn is_counter_under_review(
         &self,
-        (zone, turn): (ZoneId, QueueKey),
+        zone: ZoneId,
+        turn: QueueKey,
         lock: &[u8],
     ) -> bool {
-        let review = || self.get((zone, counter_limit_hash(lock)));
-        !self.0.is_empty() && is_limit_counter(lock) && review().is_some_and(|it| it.after < turn)
+        let review = || self.get(zone, counter_limit_hash(lock));
+        !self.0.is_empty()
+            && is_limit_counter(lock)
+            && review().is_some_and(|review| review.after < turn)
     }
 
     /// Whether that holds for one of these locks.
     pub(in crate::machine) fn is_any_counter_under_review(
         &self,
-        claim: (ZoneId, QueueKey),
+        zone: ZoneId,
+        turn: QueueKey,
         parts: &[Part],
     ) -> bool {
         parts
             .iter()
-            .any(|it| self.is_counter_under_review(claim, it.key.as_bytes()))
+            .any(|part| self.is_counter_under_review(zone, turn, part.key.as_bytes()))
     }
 
     /// Has a change proposed again if the last one of its limit is still being reviewed.
     pub(super) fn check_not_under_review(&self, zone: ZoneId, name: &str) -> Result<(), Refusal> {
-        let review = self.get((zone, limit_name_hash(name)));
+        let review = self.get(zone, limit_name_hash(name));
         review.map_or(Ok(()), |_| Err(Refusal::Outdated))
     }
 }
@@ -105,9 +109,9 @@ impl Machine {
         rest.into_iter().for_each(|work| self.defer_work(work));
     }
 
-    pub(in crate::machine) fn continue_limit_review(&mut self, limit: (ZoneId, u64)) {
-        if let Some(review) = self.reviews.0.remove(&limit) {
-            let (steps, rest) = self.review_next_waiters(limit.0, review);
+    pub(in crate::machine) fn continue_limit_review(&mut self, zone: ZoneId, limit_id: u64) {
+        if let Some(review) = self.reviews.0.remove(&(zone, limit_id)) {
+            let (steps, rest) = self.review_next_waiters(zone, review);
             self.serve_marked_locks(false);
             self.spend_lock_budget(steps.div_ceil(STEPS_OF_A_KEY));
             rest.into_iter().for_each(|work| self.defer_work(work));
@@ -121,12 +125,17 @@ impl Machine {
         zone: ZoneId,
         mut review: LimitReview,
     ) -> (usize, Option<DeferredTask>) {
-        let limit = (zone, limit_name_hash(&review.name));
         let changed = self.limit_store.get(zone, &review.name);
-        let by = changed.filter(|it| it.overridden_name().is_some()).cloned();
+        let by = changed
+            .filter(|limit| limit.overridden_name().is_some())
+            .cloned();
         let steps_max = self.limits.expiry_batch.saturating_mul(SLICE_STEPS_A_KEY);
-        let (mut steps, mut rest) = (0, None);
-        while let Some((turn, entry)) = self.queues.next_waiter_at_limit(limit, review.after) {
+        let mut steps = 0;
+        let mut rest = None;
+        while let Some((turn, entry)) =
+            self.queues
+                .next_waiter_at_limit(zone, limit_name_hash(&review.name), review.after)
+        {
             if steps >= steps_max {
                 rest = self.reviews.insert(zone, review);
                 break;
@@ -145,7 +154,8 @@ impl Machine {
     /// either.
     fn review_limit_waiter(&mut self, at: Ref<QueueEntry>, by: Option<&Limit>) -> bool {
         let entry = self.queues.entry(at);
-        let (claim, lock) = (entry.ticket, self.queues.at(entry.queue).lock);
+        let claim = entry.ticket;
+        let lock = self.queues.at(entry.queue).lock;
         let is_overridden = |by: &&Limit| {
             let own = self
                 .tickets
@@ -160,7 +170,7 @@ impl Machine {
             return true;
         }
         let before = self.queues.previous_entry(at);
-        let is_first = before.is_none_or(|it| self.ticket_of_queue_entry(it).offered);
+        let is_first = before.is_none_or(|entry| self.ticket_of_queue_entry(entry).offered);
         self.marked_locks.extend(is_first.then_some(lock));
         is_first
     }

@@ -64,7 +64,8 @@ impl LimitUsageScan {
             view.name.clone()
         });
         // Paths and pairs that are locked by themselves have nothing to do with limits.
-        let (pairs, paths) = (PAIR_PREFIX.as_bytes(), encode_path_prefix(""));
+        let pairs = PAIR_PREFIX.as_bytes();
+        let paths = encode_path_prefix("");
         let mut ranges = Vec::from([(Vec::new(), pairs.to_vec())]);
         if named.is_some() {
             ranges.push((prefix_upper_bound(pairs), paths.to_vec()));
@@ -120,7 +121,7 @@ impl LimitUsageScan {
                     (KeyKind::Limited | KeyKind::Channel, Some(limit)) => {
                         let own = self.unfinished.take().filter(|(key, _)| **key == *lock.key);
                         let mut holders = own.map(|(_, holders)| holders).unwrap_or_default();
-                        if holders.resume(machine, (limit, at), budget).is_pending() {
+                        if holders.resume(machine, limit, at, budget).is_pending() {
                             self.unfinished = Some((lock.key.to_vec(), holders));
                             self.ranges.push((Included(lock.key.to_vec()), end));
                             return Poll::Pending;
@@ -155,10 +156,12 @@ impl HolderScan {
     fn resume(
         &mut self,
         machine: &Machine,
-        (limit, at): (&Limit, Ref<Lock>),
+        limit: &Limit,
+        at: Ref<Lock>,
         budget: &mut ReadBudget,
     ) -> Poll<()> {
-        let (pairs, grants) = (machine.locks.at(at), &machine.grants);
+        let pairs = machine.locks.at(at);
+        let grants = &machine.grants;
         if !limit.group.applies_to(&pairs.key) {
             return Poll::Ready(());
         }
@@ -166,12 +169,15 @@ impl HolderScan {
         let applying = machine
             .limit_store
             .find_applicable(limit.zone, &pairs.key, machine.level);
-        let mut counting = applying.iter().flatten().filter(|it| !it.is_replaced);
-        let Some(own) = counting.find(|it| it.limit.name == limit.name) else {
+        let mut counting = applying
+            .iter()
+            .flatten()
+            .filter(|applied| !applied.is_replaced);
+        let Some(own) = counting.find(|applied| applied.limit.name == limit.name) else {
             return Poll::Ready(());
         };
         let counter = machine.locks.find(limit.zone, own.counter.as_bytes());
-        for (grant, hold) in grants.holders_after((at, pairs), self.visited) {
+        for (grant, hold) in grants.holders_after(at, pairs, self.visited) {
             budget.charge_record();
             if grant.fence > self.counted && machine.is_grant_alive(grant) && !grant.is_lost() {
                 let permits = counter.and_then(|lock| grants.packed_mode_of(hold.grant, lock));

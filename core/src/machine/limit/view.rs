@@ -87,10 +87,10 @@ impl Machine {
             .limit_store
             .find_applicable(zone, pairs.as_bytes(), self.level)?
             .into_iter();
-        let views = applying.map(|it| {
-            let mut view = LimitView::with_zero_usage(it.limit);
-            view.is_replaced = it.is_replaced;
-            if let Some(at) = self.locks.find(zone, it.counter.as_bytes()) {
+        let views = applying.map(|applied| {
+            let mut view = LimitView::with_zero_usage(applied.limit);
+            view.is_replaced = applied.is_replaced;
+            if let Some(at) = self.locks.find(zone, applied.counter.as_bytes()) {
                 self.add_counter_usage(&mut view, at);
                 let holders = self.grants.holders(self.locks.at(at));
                 let holders = holders.filter(|(grant, _)| self.is_grant_alive(grant));

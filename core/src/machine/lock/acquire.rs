@@ -63,7 +63,8 @@ impl Machine {
             self.check_overtakes_no_returning_claim(command.zone, &acquire.parts)?;
             return self.grant_or_queue_indirect_claim(origin, command, acquire, from);
         }
-        let (zone, session) = (command.zone, from.session());
+        let zone = command.zone;
+        let session = from.session();
         let found = self.refresh_and_find_locks(zone, &acquire.parts);
         let delay_ms = u16::try_from(acquire.delay_ms).unwrap_or(u16::MAX);
         if let Some(entered) = self.plan_reentry(session, &found, acquire) {
@@ -96,15 +97,22 @@ impl Machine {
             .map(|(at, part)| ClaimedLock::new(self.ensure_lock_record(zone, at, part), part.mode));
         let claimed: PerLock<ClaimedLock> = claimed.collect();
         if plan == ClaimPlan::Wait {
-            let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Acquire(options));
-            return Ok(self.enqueue_claim(&claimed, ticket, acquire.wait_ms, action, from));
+            let action = TicketAction::Acquire(options);
+            return Ok(self.enqueue_claim(
+                &claimed,
+                origin.ticket_id(),
+                zone,
+                acquire.wait_ms,
+                action,
+                from,
+            ));
         }
-        let grant = self.grant_without_waiting(&claimed, options, (command, from));
+        let grant = self.grant_without_waiting(&claimed, options, command, from);
         let granted = self.granted_answer(grant, acquire.parts.clone());
         if acquire.reentrant {
             claimed
                 .iter()
-                .for_each(|it| self.defer_queue_if_next_reenters(it.lock));
+                .for_each(|claimed| self.defer_queue_if_next_reenters(claimed.lock));
         }
         Ok(granted)
     }
@@ -140,7 +148,8 @@ impl Machine {
         &mut self,
         claimed: &[ClaimedLock],
         options: GrantOptions,
-        (command, from): (&Command, RequestSource),
+        command: &Command,
+        from: RequestSource,
     ) -> Ref<Grant> {
         let terms = GrantTerms {
             zone: command.zone,

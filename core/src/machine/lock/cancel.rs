@@ -25,7 +25,7 @@ impl Machine {
         if let Operation::SkipWait { newer, .. } = command.operation {
             explanation.details.outcome = Some(Outcome::Skipped);
             explanation.cause = Some(Cause {
-                by: explanation.cause.map(|it| it.by).unwrap_or_default(),
+                by: explanation.cause.map(|cause| cause.by).unwrap_or_default(),
                 reason: alloc::format!("overtaken by run {newer}"),
             });
         }

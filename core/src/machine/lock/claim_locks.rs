@@ -62,8 +62,8 @@ impl Machine {
             .tickets
             .get(zone, &id)
             .filter(|_| !visible.contains_all());
-        ticket.is_some_and(|it| {
-            self.candidate_lock_keys(it)
+        ticket.is_some_and(|ticket| {
+            self.candidate_lock_keys(ticket)
                 .any(|key| !visible.contains(key))
         })
     }
@@ -102,7 +102,7 @@ impl Machine {
         is_match: impl Fn(&[u8]) -> bool,
     ) -> bool {
         let grant = self.grants.get(zone, &fence).into_iter();
-        let mut holds = grant.flat_map(|it| self.grants.holds_of(it));
+        let mut holds = grant.flat_map(|grant| self.grants.holds_of(grant));
         holds.any(|(_, hold)| is_match(&self.locks.at(hold.lock).key))
     }
 
@@ -129,7 +129,10 @@ impl Machine {
         &'a self,
         ticket: &'a Ticket,
     ) -> impl Iterator<Item = &'a [u8]> {
-        let skipped = ticket.taints.iter().flat_map(|it| &it.skipped_locks);
+        let skipped = ticket
+            .taints
+            .iter()
+            .flat_map(|taints| &taints.skipped_locks);
         let skipped = skipped.map(|part| part.key.as_bytes());
         self.requested_lock_keys(ticket).chain(skipped)
     }

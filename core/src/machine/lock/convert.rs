@@ -47,7 +47,8 @@ impl Machine {
     /// Converts a grant, or queues the conversion.
     pub(in crate::machine) fn convert_grant(
         &mut self,
-        (origin, zone): (LogPosition, ZoneId),
+        origin: LogPosition,
+        zone: ZoneId,
         convert: &Convert,
         from: RequestSource,
     ) -> Result<(Answer, Option<RequestOutcome>), Refusal> {
@@ -55,7 +56,7 @@ impl Machine {
         self.end_expired_conversion(zone, convert);
         let queue_key = QueueKey::for_conversion(self.stamp, origin.ticket_id());
         let mut visits = self.limits.deadlock_visits;
-        let plan = self.plan_conversion((zone, convert), queue_key, from.session(), &mut visits);
+        let plan = self.plan_conversion(zone, convert, queue_key, from.session(), &mut visits);
         self.spend_deadlock_visits(visits);
         let (grant, changes, course) = plan?;
         Ok(match course {
@@ -68,8 +69,15 @@ impl Machine {
                 granted
             }
             ConversionStep::Wait => {
-                let (ticket, action) = ((origin.ticket_id(), zone), TicketAction::Convert(grant));
-                self.enqueue_claim(&changes, ticket, convert.wait_ms, action, from)
+                let action = TicketAction::Convert(grant);
+                self.enqueue_claim(
+                    &changes,
+                    origin.ticket_id(),
+                    zone,
+                    convert.wait_ms,
+                    action,
+                    from,
+                )
             }
         })
     }
@@ -78,7 +86,8 @@ impl Machine {
     /// changes.
     pub(in crate::machine) fn plan_conversion(
         &self,
-        (zone, convert): (ZoneId, &Convert),
+        zone: ZoneId,
+        convert: &Convert,
         queue_key: QueueKey,
         session: Option<Ref<Session>>,
         visits: &mut usize,
@@ -95,7 +104,7 @@ impl Machine {
         }
         if changes
             .iter()
-            .all(|it| self.can_take_lock_now(queue_key, *it))
+            .all(|change| self.can_take_lock_now(queue_key, *change))
         {
             return Ok((grant, changes, ConversionStep::Upgrade));
         }
@@ -258,7 +267,8 @@ impl Machine {
     /// The waiting conversion that needs what this new one holds. The new one would have to wait
     /// behind it and keep that.
     fn conflicting_conversion(&self, claimed: ClaimedLock) -> Option<Vec<Blocker>> {
-        let (lock, old) = (self.locks.at(claimed.lock), claimed.held_mode?);
+        let lock = self.locks.at(claimed.lock);
+        let old = claimed.held_mode?;
         let queue = self.queues.at(lock.queue?);
         let front = self.queues.entry(self.first_waiting_conversion(queue)?);
         if let Some(n) = old.permits() {

@@ -40,7 +40,7 @@ impl Machine {
         }
         self.record_taken_grant(at);
         if let Some(until) = until {
-            return Ok(self.revoke_grant(at, (command, force), until));
+            return Ok(self.revoke_grant(at, command, force, until));
         }
         let grant = self.grants.at(at);
         let answer = Answer::Forced {

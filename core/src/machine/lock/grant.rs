@@ -140,7 +140,8 @@ impl Machine {
     ) -> Ref<Grant> {
         let fence = self.next_fence(terms.zone);
         let at = self.grants.next_free_ref();
-        let (expiry, requests) = (self.initial_expiry(&terms, at), terms.answered);
+        let expiry = self.initial_expiry(&terms, at);
+        let requests = terms.answered;
         let (names, owner_len) = Grant::pack_names(terms.options.holder, &terms.options.owner);
         let grant = Grant {
             fence,
@@ -162,14 +163,18 @@ impl Machine {
         };
         let inserted = self.grants.insert(grant, &mut self.sessions);
         assert!(inserted == at, "a record has the name that was foretold");
-        for (lock, packed_mode) in claimed.iter().rev().map(|it| (it.lock, it.packed_mode)) {
+        for (lock, packed_mode) in claimed
+            .iter()
+            .rev()
+            .map(|claimed| (claimed.lock, claimed.packed_mode))
+        {
             let is_its_own = terms.is_reserved && packed_mode.permits().is_some();
             assert!(
                 is_its_own || self.can_lock_admit_mode(self.locks.at(lock), packed_mode, None),
                 "no two incompatible grants exist"
             );
             self.grants
-                .add_hold(at, (lock, packed_mode), &mut self.locks, &self.queues);
+                .add_hold(at, lock, packed_mode, &mut self.locks, &self.queues);
             if packed_mode == PackedMode::EXCLUSIVE && self.metadata.has_devices() {
                 self.metadata
                     .set_taken(terms.zone, &self.locks.at(lock).key, true);
@@ -288,10 +293,10 @@ impl Machine {
         let mut blockers: Vec<Blocker> = Vec::new();
         let held = claimed.filter(|claimed| !self.can_take_lock_now(queue_key, *claimed));
         let mut kept_for = None;
-        let held = held.inspect(|it| {
+        let held = held.inspect(|blocker| {
             kept_for = kept_for
                 .take()
-                .or_else(|| self.pool_claim_as_blocker(it.lock))
+                .or_else(|| self.pool_claim_as_blocker(blocker.lock))
         });
         let sought = held.flat_map(|claimed| self.grants.holders(self.locks.at(claimed.lock)));
         let others = sought.filter(|(_, hold)| Some(hold.grant) != converts);

@@ -160,7 +160,8 @@ impl Machine {
         let Some((_, hold)) = self.grants.holds_of(grant).next() else {
             return;
         };
-        let (lock, fence) = (hold.lock, grant.fence);
+        let lock = hold.lock;
+        let fence = grant.fence;
         let old = self.metadata_or_blank(grant.zone, &self.locks.at(lock).key);
         // A command of the same entry may have written on the lock before.
         let next = Version::new(old.version.get().saturating_add(1));

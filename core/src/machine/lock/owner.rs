@@ -61,7 +61,7 @@ impl Machine {
         owner: Option<&[u8]>,
         parts: &LockSet,
     ) -> Result<(), Refusal> {
-        let Some(owner) = owner.and_then(|it| self.owner_named(zone, user, it)) else {
+        let Some(owner) = owner.and_then(|name| self.owner_named(zone, user, name)) else {
             return Ok(());
         };
         let keys = parts.iter().map(|part| part.key.as_bytes());
@@ -74,7 +74,9 @@ impl Machine {
         ticket: &Ticket,
         ending: Option<Ref<Grant>>,
     ) -> Option<Refusal> {
-        let options = ticket.options().filter(|it| !it.owner.is_empty())?;
+        let options = ticket
+            .options()
+            .filter(|options| !options.owner.is_empty())?;
         let owner = Owner {
             zone: ticket.zone,
             user: options.user,

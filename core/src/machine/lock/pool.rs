@@ -121,13 +121,13 @@ impl Ticket {
     }
 
     pub(in crate::machine) fn pool_class(&self) -> Option<&PoolClass> {
-        self.pool_terms().map(|it| &it.class)
+        self.pool_terms().map(|terms| &terms.class)
     }
 
     pub(in crate::machine) fn dispatched_class(&self) -> Option<&PoolClass> {
         self.pool_terms()
-            .filter(|it| it.is_dispatched)
-            .map(|it| &it.class)
+            .filter(|terms| terms.is_dispatched)
+            .map(|terms| &terms.class)
     }
 }
 

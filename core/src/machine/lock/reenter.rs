@@ -96,7 +96,9 @@ impl Machine {
         if !locks.all(|lock| self.is_first_in_queue(queue_key, lock)) {
             return None;
         }
-        let keys = claimed.iter().map(|it| (Some(it.lock), it.packed_mode));
+        let keys = claimed
+            .iter()
+            .map(|claimed| (Some(claimed.lock), claimed.packed_mode));
         let keys: Vec<_> = keys.collect();
         self.find_reentry(session, &keys)
     }
@@ -119,12 +121,13 @@ impl Machine {
     /// [`Self::serve_marked_locks`].
     pub(in crate::machine) fn reenter_from_queue(&mut self, at: Ref<Ticket>, again: Reentry) {
         let ticket = self.tickets.at(at);
-        let (requested, delay_ms) = (self.requested_lock_set(ticket), ticket.lock_delay_ms());
+        let requested = self.requested_lock_set(ticket);
+        let delay_ms = ticket.lock_delay_ms();
         match self.check_reentry(again, &requested) {
             Ok(grant) => {
                 self.reenter_grant(grant, delay_ms);
                 let ticket = self.remove_ticket(at, &Explanation::of(Outcome::Granted));
-                self.finish_granted_ticket((ticket.id, &ticket.requester), grant);
+                self.finish_granted_ticket(ticket.id, &ticket.requester, grant);
             }
             Err(refusal) => self.refuse_ticket(at, refusal),
         }

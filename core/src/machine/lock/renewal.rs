@@ -35,7 +35,8 @@ impl Machine {
     pub(in crate::machine) fn renew_lease(
         &mut self,
         command: &Command,
-        (key, fence): (&Key, Fence),
+        key: &Key,
+        fence: Fence,
         new_ttl_ms: Option<u64>,
         clock: ClusterTime,
     ) -> Result<Answer, Refusal> {

@@ -46,7 +46,8 @@ impl Machine {
     pub(in crate::machine) fn revoke_grant(
         &mut self,
         at: Ref<Grant>,
-        (command, force): (&Command, &Force),
+        command: &Command,
+        force: &Force,
         until: ClusterTime,
     ) -> Answer {
         let operator = OperatorCause::new(command, &force.cause);
@@ -94,7 +95,8 @@ impl Machine {
     /// it. For a grant without a session, the renewal reports it.
     pub(in crate::machine) fn record_taken_grant(&mut self, at: Ref<Grant>) {
         let grant = self.grants.at(at);
-        let (fence, session) = (grant.fence, grant.session());
+        let fence = grant.fence;
+        let session = grant.session();
         let Some(session) = session else {
             return;
         };

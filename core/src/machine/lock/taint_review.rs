@@ -62,7 +62,7 @@ pub(in crate::machine) struct TaintReview {
 impl Ticket {
     /// Whether the claim is set aside until a taint is removed.
     pub(in crate::machine) fn is_blocked_by_taint(&self) -> bool {
-        self.taints.as_ref().is_some_and(|it| it.is_blocked)
+        self.taints.as_ref().is_some_and(|taints| taints.is_blocked)
     }
 
     /// Whether all other claims go first, because of a taint or because its client is away.
@@ -86,7 +86,7 @@ impl Machine {
         let zone = self.tickets.at(at).zone;
         let tolerated = Tags::from_canonical(acquire.tolerates.as_bytes());
         let candidates = acquire.parts.iter().filter(|_| acquire.any.is_some());
-        let skipped = candidates.filter(|it| self.is_part_tainted(zone, it, &tolerated));
+        let skipped = candidates.filter(|part| self.is_part_tainted(zone, part, &tolerated));
         let skipped_locks: Vec<Part> = skipped.map(Part::copied).collect();
         self.tickets.update(at, |ticket| {
             if !skipped_locks.is_empty() {
@@ -126,8 +126,8 @@ impl Machine {
         let awaited = awaited.iter().flat_map(LockSet::iter);
         let candidates = awaited.chain(&taints.skipped_locks);
         let tainted =
-            candidates.filter(|it| self.is_part_tainted(ticket.zone, it, &taints.tolerated));
-        tainted.map(|it| it.key.clone()).collect()
+            candidates.filter(|part| self.is_part_tainted(ticket.zone, part, &taints.tolerated));
+        tainted.map(|part| part.key.clone()).collect()
     }
 
     /// Whether a claim is set aside for a taint, and not for something that acts like one.
@@ -153,12 +153,12 @@ impl Machine {
     /// Whether the channel that a worker was offered has been tainted since.
     fn is_offered_channel_tainted(&self, ticket: &Ticket) -> bool {
         let requested = ticket.requested_locks().and_then(LockSet::indirect);
-        let workers = requested.filter(|it| it.key.kind() == KeyKind::Workers);
-        let Some(request) = workers.and_then(|it| WorkerRequest::from_key(&it.key)) else {
+        let workers = requested.filter(|part| part.key.kind() == KeyKind::Workers);
+        let Some(request) = workers.and_then(|part| WorkerRequest::from_key(&part.key)) else {
             return false;
         };
         let offered = self.claimed_locks(ticket);
-        let mut keys = offered.map(|it| &*self.locks.at(it.lock).key);
+        let mut keys = offered.map(|claimed| &*self.locks.at(claimed.lock).key);
         keys.any(|key| {
             !is_limit_counter(key) && !self.worker_accepts_channel(ticket.zone, &request, key)
         })
@@ -176,7 +176,7 @@ impl Machine {
         if !ticket.is_any_of_claim() {
             return has_tainted_lock != taints.is_blocked || self.taints_refusing(ticket).is_some();
         }
-        let mut skipped = taints.skipped_locks.iter().map(|it| it.key.as_bytes());
+        let mut skipped = taints.skipped_locks.iter().map(|part| part.key.as_bytes());
         skipped.any(|key| !self.is_lock_excluded(ticket, key) || self.has_lost_device(ticket, key))
             || taints.is_blocked == self.has_enough_candidates(ticket)
             || !taints.is_blocked && has_tainted_lock
@@ -198,11 +198,13 @@ impl Machine {
         }
         let locks = parts
             .iter()
-            .filter_map(|it| self.locks.get(zone, it.key.as_bytes()));
+            .filter_map(|part| self.locks.get(zone, part.key.as_bytes()));
         let entries = locks.filter_map(|lock| self.queues.last(lock));
         let mut last = entries.map(|at| self.ticket_of_queue_entry(at));
-        let returns = |it: &Ticket| {
-            it.is_blocked_by_taint() && self.is_ticket_alive(it) && self.has_outdated_taints(it)
+        let returns = |ticket: &Ticket| {
+            ticket.is_blocked_by_taint()
+                && self.is_ticket_alive(ticket)
+                && self.has_outdated_taints(ticket)
         };
         match last.any(returns) {
             true => Err(Refusal::Outdated),
@@ -246,20 +248,22 @@ impl Machine {
             machine.is_lock_excluded(machine.tickets.at(at), part.key.as_bytes())
         };
         let mut skipped = take(&mut taints.skipped_locks);
-        let repaired = skipped.extract_if(.., |it| !is_tainted(self, it)).collect();
+        let repaired = skipped
+            .extract_if(.., |part| !is_tainted(self, part))
+            .collect();
         self.join_queues(at, repaired);
         let awaited = self.requested_lock_set(self.tickets.at(at));
-        let tainted = awaited.iter().filter(|it| is_tainted(self, it));
+        let tainted = awaited.iter().filter(|part| is_tainted(self, part));
         let tainted: Vec<Part> = tainted.cloned().collect();
         let has_open_lock = self.has_enough_candidates(self.tickets.at(at));
         if has_open_lock {
-            let find = |it: &Part| self.locks.find(zone, it.key.as_bytes());
+            let find = |part: &Part| self.locks.find(zone, part.key.as_bytes());
             let left: Vec<Ref<Lock>> = tainted.iter().filter_map(find).collect();
             self.leave_queues(at, |lock| left.contains(&lock));
             skipped.extend(tainted);
             skipped.sort_unstable_by(|one, other| one.key.cmp(&other.key));
         }
-        skipped.retain(|it| !self.has_lost_device(self.tickets.at(at), it.key.as_bytes()));
+        skipped.retain(|part| !self.has_lost_device(self.tickets.at(at), part.key.as_bytes()));
         taints.skipped_locks = skipped;
         self.tickets
             .update(at, |ticket| ticket.taints = Some(taints));
@@ -310,8 +314,8 @@ impl Machine {
     pub(in crate::machine) fn select_claims_of_lock(&mut self, zone: ZoneId, key: &[u8]) -> bool {
         let lock = self.locks.get(zone, key).into_iter();
         let queued = lock
-            .flat_map(|it| self.waiters_of_lock(it))
-            .map(|(it, _)| it.id);
+            .flat_map(|lock| self.waiters_of_lock(lock))
+            .map(|(ticket, _)| ticket.id);
         let claims = queued.chain(self.tickets.unqueued().of_lock(zone, key));
         let claims = Vec::from_iter(claims.take(SELECTED_CLAIMS_MAX + 1));
         if claims.is_empty() {
@@ -333,7 +337,7 @@ impl Machine {
     pub(in crate::machine) fn zones_with_selected_claims(&self) -> impl Iterator<Item = ZoneId> {
         let reviews = self.taint_reviews.iter();
         reviews
-            .filter(|(_, it)| !it.selected.is_empty())
+            .filter(|(_, review)| !review.selected.is_empty())
             .map(|(zone, _)| *zone)
     }
 
@@ -381,7 +385,7 @@ impl Machine {
     fn review_ticket_taints(&mut self, at: Ref<Ticket>) {
         let ticket = self.tickets.at(at);
         let taints = ticket.taints.as_ref();
-        let skipped = taints.map_or(0, |it| it.skipped_locks.len());
+        let skipped = taints.map_or(0, |taints| taints.skipped_locks.len());
         let is_for_pool = ticket.pool_class().is_some();
         self.spend_lock_budget(self.requested_lock_keys(ticket).count() + skipped);
         self.apply_taints_to_ticket(at);

@@ -47,7 +47,7 @@ impl Machine {
         key: &[u8],
         tolerated: &Tags,
     ) -> Option<Tags> {
-        self.find_taints(zone, key, |it| !tolerated.tolerate(&it.taints))
+        self.find_taints(zone, key, |metadata| !tolerated.tolerate(&metadata.taints))
     }
 
     /// Like [`Self::untolerated_taints`], if one that is not tolerated was set by name.
@@ -57,7 +57,9 @@ impl Machine {
         key: &[u8],
         tolerated: &Tags,
     ) -> Option<Tags> {
-        self.find_taints(zone, key, |it| !tolerated.tolerate(&it.refusing_taints))
+        self.find_taints(zone, key, |metadata| {
+            !tolerated.tolerate(&metadata.refusing_taints)
+        })
     }
 
     fn find_taints(
@@ -71,8 +73,8 @@ impl Machine {
         }
         let own = self.metadata.get(zone, key).into_iter();
         let mut records = own.chain(self.tainted_prefixes_of(zone, key));
-        let found = records.find(|it| is_match(it));
-        found.map(|it| Tags::from_canonical(&it.taints))
+        let found = records.find(|metadata| is_match(metadata));
+        found.map(|metadata| Tags::from_canonical(&metadata.taints))
     }
 
     fn tainted_prefixes_of(&self, zone: ZoneId, key: &[u8]) -> impl Iterator<Item = &LockMetadata> {
@@ -123,8 +125,11 @@ impl Machine {
         write: &Write,
     ) -> Result<(), Refusal> {
         let old = self.metadata.get(zone, write.key.as_bytes());
-        let is_new = old.is_none_or(|it| it.taints.is_empty())
-            && write.taints.as_ref().is_some_and(|it| !it.is_empty());
+        let is_new = old.is_none_or(|metadata| metadata.taints.is_empty())
+            && write
+                .taints
+                .as_ref()
+                .is_some_and(|taints| !taints.is_empty());
         if is_new && self.metadata.tainted_prefix_count_in(zone) >= TAINTED_PREFIXES_MAX {
             let what = QuotaTable::TaintedPrefixes;
             return Err(Refusal::Quota { what });

@@ -36,7 +36,7 @@ impl Machine {
         self.narrow_ticket(ticket, Some(grant));
         if self.tickets.at(ticket).is_blocked_by_taint() {
             // Only a long lease has set it aside.
-            self.update_and_requeue_ticket(ticket, |it| it.set_blocked_by_taint(false));
+            self.update_and_requeue_ticket(ticket, |waiting| waiting.set_blocked_by_taint(false));
         }
         self.record_explained_grant_event(
             grant,
@@ -84,7 +84,7 @@ impl Machine {
             self.is_ticket_alive(ticket) && !ticket.offered && ticket.converted_grant().is_none();
         let has_limits = ticket
             .requested_locks()
-            .is_some_and(|it| it.iter().any(|part| part.key == *key));
+            .is_some_and(|requested| requested.iter().any(|part| part.key == *key));
         if waits && has_limits && self.level >= Level::VERSION_0_5 {
             return Err(Refusal::TicketHasLimits);
         }

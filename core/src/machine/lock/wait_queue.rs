@@ -128,7 +128,8 @@ impl Machine {
     pub(in crate::machine) fn enqueue_claim(
         &mut self,
         claimed: &[ClaimedLock],
-        (id, zone): (TicketId, ZoneId),
+        id: TicketId,
+        zone: ZoneId,
         wait_ms: u64,
         action: TicketAction,
         from: RequestSource,
@@ -180,7 +181,7 @@ impl Machine {
         next: Option<Ref<QueueEntry>>,
     ) -> Ref<QueueEntry> {
         self.queues
-            .insert((ticket, claimed), next, &self.tickets, &mut self.locks)
+            .insert(ticket, claimed, next, &self.tickets, &mut self.locks)
     }
 
     /// Removes an entry from its queue, and marks the lock for [`Self::serve_marked_locks`].
@@ -220,7 +221,7 @@ impl Machine {
             };
         }
         if let Some(requested) = ticket.requested_locks().filter(|_| alive).cloned() {
-            return self.serve_indirect_claim(queue_at, (at, &requested));
+            return self.serve_indirect_claim(queue_at, at, &requested);
         }
         let beyond = self.capacity_exceeded_by_claim(ticket);
         let again = self.find_reentry_for_ticket(ticket);
@@ -338,11 +339,9 @@ impl Machine {
         let ticket = self.tickets.at(at);
         let mut claimed: Vec<ClaimedLock> = self.claimed_locks(ticket).collect();
         let ticket = self.remove_ticket(at, &Explanation::of(Outcome::Granted));
-        let (session, request, answered) = (
-            ticket.session(),
-            ticket.keyed_request(),
-            ticket.requests_to_answer(),
-        );
+        let session = ticket.session();
+        let request = ticket.keyed_request();
+        let answered = ticket.requests_to_answer();
         if let Some(request) = request.filter(|_| ticket.is_detached()) {
             self.requests.set_token_unissued(request, true);
         }
@@ -372,13 +371,14 @@ impl Machine {
             }
         };
         self.history.set_served_claim_start(None);
-        self.finish_granted_ticket((ticket.id, &ticket.requester), grant)
+        self.finish_granted_ticket(ticket.id, &ticket.requester, grant)
     }
 
     /// Ends a served ticket, and answers with its grant.
     pub(in crate::machine) fn finish_granted_ticket(
         &mut self,
-        (ticket, requester): (TicketId, &Requester),
+        ticket: TicketId,
+        requester: &Requester,
         grant: Ref<Grant>,
     ) -> Answer {
         let fence = self.grants.at(grant).fence;

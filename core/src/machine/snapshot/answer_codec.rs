@@ -1,7 +1,7 @@
 //! Answers as bytes: snapshots keep some of them for retries, and the digest has all of them.
 //!
-//! `stored_answers!` lists what is in both, each with its number and its fields in order. The fields are a
-//! pattern when an answer is written, and an expression when it is read.
+//! A row of `stored_answers!` gives a variant its number. Its fields are written, read and hashed in the order of the
+//! row. The variants without a row have arms of their own. Most answers get their row from `protocol/schema.rs`.
 
 use super::limits_and_items::FULL_NAME_BYTES_MAX;
 use super::lock_records::{read_lock_key, read_mode, read_tags, write_mode};
@@ -28,68 +28,81 @@ pub(in crate::machine) trait SnapshotField: Sized {
     fn add_to_digest(&self, to: &mut DigestInput<'_>);
 }
 
+/// Implements [`SnapshotField`] for an enum. `$expected` is for the error about an unknown number.
 macro_rules! stored_answers {
     (
-        $({ $($number:literal $variant:ident $shape:tt = $($field:ident)*;)* })+
+        $({ $($number:literal $variant:ident $({ $($field:ident),* })? $(($value:ident))?;)* })+
         $enum:ident: $expected:literal;
-        put($to:ident) { $($put_others:tt)* }
-        take($from:ident) { $($take_others:tt)* }
-        hash($digest:ident) { $($hash_others:tt)* }
+        write($to:ident) { $($write_arms:tt)* }
+        read($from:ident) { $($read_arms:tt)* }
+        digest($digest:ident) { $($digest_arms:tt)* }
     ) => {
         impl SnapshotField for $enum {
             fn write_to(&self, $to: &mut StateWriter<'_>) {
                 match self {
-                    $($($enum::$variant $shape => {
+                    $($(Self::$variant $({ $($field),* })? $(($value))? => {
                         $to.u8($number);
-                        $($field.write_to($to);)*
+                        $($($field.write_to($to);)*)?
+                        $($value.write_to($to);)?
                     })*)+
-                    $($put_others)*
+                    $($write_arms)*
                 }
             }
 
             fn read_from($from: &mut StateReader<'_>) -> ReadResult<Self> {
                 Ok(match $from.u8()? {
                     $($($number => {
-                        $(let $field = SnapshotField::read_from($from)?;)*
-                        $enum::$variant $shape
+                        $($(let $field = SnapshotField::read_from($from)?;)*)?
+                        $(let $value = SnapshotField::read_from($from)?;)?
+                        Self::$variant $({ $($field),* })? $(($value))?
                     })*)+
-                    $($take_others)*
+                    $($read_arms)*
                     other => return $from.invalid_value_error(1, $expected, other.into()),
                 })
             }
 
             fn add_to_digest(&self, $digest: &mut DigestInput<'_>) {
                 match self {
-                    $($($enum::$variant $shape => {
+                    $($(Self::$variant $({ $($field),* })? $(($value))? => {
                         $digest.write_kind_tag($number);
-                        $($field.add_to_digest($digest);)*
+                        $($($field.add_to_digest($digest);)*)?
+                        $($value.add_to_digest($digest);)?
                     })*)+
-                    $($hash_others)*
+                    $($digest_arms)*
                 }
             }
         }
     };
 }
 
+const FORCED: u8 = 13;
+const KILLED: u8 = 16;
+const REVOKED: u8 = 17;
+const NOT_STORED_CONFIG_ANSWER: &str = "the configuration itself tells the answers to its changes";
+
 schema! { snapshot [stored_answers!] {
     {
-        10 Refused(refusal) = refusal;
-        13 Forced { fence, holder, remaining_ms, hard: true } = fence holder remaining_ms;
-        17 Forced { fence, holder, remaining_ms, hard: false } = fence holder remaining_ms;
+        10 Refused(refusal);
     }
     Answer: "an answer that is kept";
-    put(to) {
+    write(to) {
+        Self::Forced { fence, holder, remaining_ms, hard } => {
+            to.u8(if *hard { FORCED } else { REVOKED });
+            fence.write_to(to);
+            holder.write_to(to);
+            remaining_ms.write_to(to);
+        }
         Self::Killed {
             session,
             identifier,
             remaining_ms,
         } => {
-            to.u8(16);
+            to.u8(KILLED);
             session.write_to(to);
             to.string(identifier);
             remaining_ms.write_to(to);
         }
-        Self::Configured { .. } => panic!("{BESIDE}"),
+        Self::Configured { .. } => panic!("{NOT_STORED_CONFIG_ANSWER}"),
         Self::Granted(_)
         | Self::Queued { .. }
         | Self::Offered { .. }
@@ -97,20 +110,32 @@ schema! { snapshot [stored_answers!] {
         | Self::Renewed { .. }
         | Self::KeptAlive { .. } => panic!("an answer that changes later is never kept as a copy"),
     }
-    take(from) {
-        16 => Self::Killed {
+    read(from) {
+        number @ (FORCED | REVOKED) => Self::Forced {
+            fence: SnapshotField::read_from(from)?,
+            holder: SnapshotField::read_from(from)?,
+            remaining_ms: SnapshotField::read_from(from)?,
+            hard: number == FORCED,
+        },
+        KILLED => Self::Killed {
             session: SnapshotField::read_from(from)?,
             identifier: Bytes::copy_from_slice(from.string(IDENTIFIER_BYTES_MAX)?),
             remaining_ms: SnapshotField::read_from(from)?,
         },
     }
-    hash(to) {
+    digest(to) {
+        Self::Forced { fence, holder, remaining_ms, hard } => {
+            to.write_kind_tag(if *hard { FORCED } else { REVOKED });
+            fence.add_to_digest(to);
+            holder.add_to_digest(to);
+            remaining_ms.add_to_digest(to);
+        }
         Self::Killed {
             session,
             identifier,
             remaining_ms,
         } => {
-            to.write_kind_tag(16);
+            to.write_kind_tag(KILLED);
             session.add_to_digest(to);
             remaining_ms.add_to_digest(to);
             to.write_bytes(identifier);
@@ -162,68 +187,66 @@ schema! { snapshot [stored_answers!] {
                 to.write_tagged_if_present(1, Some(taken.remaining_ms).filter(|left| *left > 0));
             }
         }
-        Self::Configured { mark } => {
+        Self::Configured { config_version } => {
             to.write_kind_tag(11);
-            to.write_config_version(*mark);
+            to.write_config_version(*config_version);
         }
     }
 }}
 
-const BESIDE: &str = "the configuration itself tells the answers to its changes";
-
 stored_answers! {
     {
-        1 Held { by } = by;
-        2 WaitTimeout { by } = by;
-        3 Cancelled {} = ;
-        4 NotHeld {} = ;
-        5 NotLeased {} = ;
-        6 NoSuchTicket {} = ;
-        7 SessionGone {} = ;
-        8 IdentifierInUse {} = ;
-        9 SessionBusy {} = ;
-        10 Forgotten {} = ;
-        11 RequestIdReused {} = ;
-        12 Quota { what } = what;
-        16 HasCapacity { capacity } = capacity;
-        17 NoPermits {} = ;
-        18 NotCovered { by } = by;
-        19 FenceChanged { by } = by;
-        20 Entered { entered } = entered;
-        21 Converting {} = ;
-        22 UpgradeDeadlock { by } = by;
-        28 Deadlock { by } = by;
-        29 SearchLimit {} = ;
-        31 SessionKilled {} = ;
-        32 NoSuchSession {} = ;
-        33 Revoked {} = ;
-        34 Tainted { taints } = taints;
-        35 VersionMoved { now } = now;
-        36 FenceBehind { gate } = gate;
-        37 ZoneClosed {} = ;
-        40 UserFull(full) = full;
-        41 Limited { limit, by } = limit by;
-        42 NoSuchLimit {} = ;
-        43 GroupInUse { by } = by;
-        44 OtherGroup {} = ;
-        45 NoItem {} = ;
-        46 NoSuchItem {} = ;
-        47 ItemTaken {} = ;
-        48 Owned { by } = by;
-        49 RestoreFreeze { left_ms } = left_ms;
-        50 LimitNotApplicable { name } = name;
-        51 TicketHasLimits {} = ;
-        52 MetadataFull { advice } = advice;
+        1 Held { by };
+        2 WaitTimeout { by };
+        3 Cancelled;
+        4 NotHeld;
+        5 NotLeased;
+        6 NoSuchTicket;
+        7 SessionGone;
+        8 IdentifierInUse;
+        9 SessionBusy;
+        10 Forgotten;
+        11 RequestIdReused;
+        12 Quota { what };
+        16 HasCapacity { capacity };
+        17 NoPermits;
+        18 NotCovered { by };
+        19 FenceChanged { by };
+        20 Entered { entered };
+        21 Converting;
+        22 UpgradeDeadlock { by };
+        28 Deadlock { by };
+        29 SearchLimit;
+        31 SessionKilled;
+        32 NoSuchSession;
+        33 Revoked;
+        34 Tainted { taints };
+        35 VersionMoved { now };
+        36 FenceBehind { gate };
+        37 ZoneClosed;
+        40 UserFull(full);
+        41 Limited { limit, by };
+        42 NoSuchLimit;
+        43 GroupInUse { by };
+        44 OtherGroup;
+        45 NoItem;
+        46 NoSuchItem;
+        47 ItemTaken;
+        48 Owned { by };
+        49 RestoreFreeze { left_ms };
+        50 LimitNotApplicable { name };
+        51 TicketHasLimits;
+        52 MetadataFull { advice };
     }
     Refusal: "a refusal: 1 to 12, 16 to 22, 28, 29, 31 to 37, 40 to 52";
-    put(to) {
-        Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{BESIDE}"),
+    write(to) {
+        Self::ConfigMoved { .. } | Self::ConfigUnfit { .. } => panic!("{NOT_STORED_CONFIG_ANSWER}"),
         Self::Over => panic!("a retry whose grant has ended is answered anew each time"),
         Self::Outdated => panic!("a command that came too late is proposed again"),
         Self::Invalid { .. } => panic!("a command that is not valid is never remembered"),
     }
-    take(from) {}
-    hash(to) {
+    read(from) {}
+    digest(to) {
         // The text does not count, because a later version may improve it.
         Self::Invalid { .. } => to.write_kind_tag(13),
         Self::ConfigMoved { now } => {

@@ -4,6 +4,7 @@ use super::answer_codec::read_text;
 use super::lock_records::{SnapshotRecord, read_lock_key, read_queue_key, write_queue_key};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::{Restorable, ValidationResult, check_zone_exists};
+use super::versions::{VERSION_WITH_OWNERS, VERSION_WITH_TIME_OF_DAY};
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{LIMIT_NAME_BYTES_MAX, WORKER_KINDS_MAX};
@@ -34,10 +35,12 @@ pub(super) fn write_item_search_state(to: &mut StateWriter<'_>, item: &Item) {
 
 /// Reads what [`write_item_search_state`] wrote.
 pub(super) fn read_item_search_state(from: &mut StateReader<'_>) -> ReadResult<(u64, SearchMarks)> {
-    if !from.skip_marker(EXTENDED, 13)? {
+    if !from.skip_marker(EXTENDED, VERSION_WITH_TIME_OF_DAY)? {
         return Ok((0, SearchMarks::default()));
     }
-    let (resumed, group, newest) = (from.u64()?, from.optional_ref()?, from.u64()?);
+    let resumed = from.u64()?;
+    let group = from.optional_ref()?;
+    let newest = from.u64()?;
     let mut accepting = KindBits::default();
     if newest > 0 {
         for word in &mut accepting {
@@ -114,7 +117,7 @@ impl SnapshotRecord for GroupReopening {
                 1 => ReopenScope::Dissolve,
                 2 => ReopenScope::Limit,
                 3 => ReopenScope::Lock(from.u64()?),
-                4 if from.version >= 14 => ReopenScope::DissolveLock(from.u64()?),
+                4 if from.version >= VERSION_WITH_OWNERS => ReopenScope::DissolveLock(from.u64()?),
                 other => {
                     return from.invalid_value_error(
                         1,

@@ -122,7 +122,10 @@ impl Machine {
             };
             Some(u64::from(ttl_ms) + u64::from(grant.delay_ms))
         });
-        let of_sessions = self.sessions.iter().map(|(_, it)| u64::from(it.ttl_ms));
+        let of_sessions = self
+            .sessions
+            .iter()
+            .map(|(_, session)| u64::from(session.ttl_ms));
         of_grants.chain(of_sessions).max()
     }
 

@@ -6,6 +6,10 @@ use super::limit_reviews::{read_limit_review, write_limit_review};
 use super::pools;
 use super::primitives::{ReadResult, SnapshotReadError, StateReader, StateWriter};
 use super::taints::{read_taint_review, write_taint_review};
+use super::versions::{
+    VERSION, VERSION_OF_FIRST_LEVEL, VERSION_WITH_COUNTS, VERSION_WITH_OWNERS, VERSION_WITH_POOLS,
+    VERSION_WITH_TIME_OF_DAY, VERSION_WITH_USERS,
+};
 use crate::base::feature_level::Level;
 use crate::base::ids::{
     Ballot, Boot, Epoch, Fence, NodeId, Round, SessionId, Slot, TicketId, ZoneId,
@@ -16,59 +20,18 @@ use crate::config::SharedConfig;
 use crate::entry::LeadershipStart;
 use crate::machine::access::waiting_claim_recheck::RecheckPass;
 use crate::machine::delivery::applied_commands::AppliedCommands;
+use crate::machine::snapshot::versions::format_version;
 use crate::machine::store::records::{DeferredTask, FailoverGrace, Zone};
 use crate::machine::view::history::wall_clock::{ClockStep, WallClock};
 use crate::machine::{Machine, SLOT_MAX, len_to_u64};
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// The version of the content, its first two bytes. What a release wrote can still be read. Any change
-/// of the format gets a new version, and so does each level: an older `tenure snapshot save`
-/// keeps a backup of an unknown version, but takes an unknown level for damage.
-pub(super) const VERSION: u16 = 17;
-/// The version with claims for pools, and waiting bookings. A cluster at the sixth level writes it.
-const VERSION_WITH_POOLS: u16 = 16;
-/// The version with the counts of claims, and recent refusals. A cluster at the fifth level writes it.
-const VERSION_WITH_COUNTS: u16 = 15;
-/// The version with owners, rates, and the taints of waiting claims. A cluster at the fourth level writes it.
-const VERSION_WITH_OWNERS: u16 = 14;
-/// The version with the numbers of renewals, what the searches for channels remember, a pass over the
-/// waiting claims, and the time of day. A cluster at the third level writes it.
-const VERSION_WITH_TIME_OF_DAY: u16 = 13;
-/// The version with the tables of limits and items. A cluster at the second level writes it.
-const VERSION_WITH_ITEMS: u16 = 12;
-/// The version with the level, users, and the servers of waiting clients. A cluster at the second
-/// level writes it if it has neither limits nor items.
-pub(super) const VERSION_WITH_USERS: u16 = 11;
-/// The version that a cluster at the first level writes, because servers of the first release must
-/// be able to read it.
-const VERSION_OF_FIRST_LEVEL: u16 = 10;
 /// The bits of a server's applied commands are written in groups of this many words, each with a
 /// mask before it.
 const WORDS_PER_MASK: usize = 64;
 /// Marks a pass over the waiting claims, which can only be the first item of work.
 const RECHECK: u8 = 4;
-
-/// The version in which a machine is written.
-pub(super) fn format_version(machine: &Machine) -> u16 {
-    if machine.level == Level::FIRST {
-        VERSION_OF_FIRST_LEVEL
-    } else if machine.level >= Level::VERSION_0_6 {
-        VERSION
-    } else if machine.level == Level::VERSION_0_5 {
-        VERSION_WITH_POOLS
-    } else if machine.level == Level::VERSION_0_4 {
-        VERSION_WITH_COUNTS
-    } else if machine.level == Level::VERSION_0_3 {
-        VERSION_WITH_OWNERS
-    } else if machine.level == Level::SENDER_TIME {
-        VERSION_WITH_TIME_OF_DAY
-    } else if machine.limit_store.len() + machine.items.len() == 0 {
-        VERSION_WITH_USERS
-    } else {
-        VERSION_WITH_ITEMS
-    }
-}
 
 /// Leaves out the zones that are not `included`.
 pub(super) fn write_global_state(
@@ -117,7 +80,7 @@ pub(super) fn write_global_state(
     machine
         .recheck
         .iter()
-        .for_each(|it| write_recheck_pass(to, machine, it));
+        .for_each(|pass| write_recheck_pass(to, machine, pass));
     for work in deferred {
         write_deferred_task(to, machine, *work);
     }
@@ -177,10 +140,10 @@ pub(super) fn read_version_and_globals(
     machine.grace = read_failover_grace(from)?;
     machine.shared = read_shared_config(from)?;
     machine.level = read_cluster_level(from)?;
-    if from.version >= 13 {
+    if from.version >= VERSION_WITH_TIME_OF_DAY {
         machine.wall_clock = read_wall_clock(from)?;
     }
-    machine.was_founded_with_tunnel = from.version >= 16 && from.bool()?;
+    machine.was_founded_with_tunnel = from.version >= VERSION_WITH_POOLS && from.bool()?;
     Ok(())
 }
 
@@ -203,7 +166,7 @@ fn read_wall_clock(from: &mut StateReader<'_>) -> ReadResult<WallClock> {
             after: from.stamp()?,
             origin: TimeOfDay::from_millis(from.u64()?),
             floor: TimeOfDay::from_millis(from.u64()?),
-            floor_rises_from: if from.version >= 14 {
+            floor_rises_from: if from.version >= VERSION_WITH_OWNERS {
                 from.stamp()?
             } else {
                 ClusterTime::MAX
@@ -217,7 +180,7 @@ fn read_wall_clock(from: &mut StateReader<'_>) -> ReadResult<WallClock> {
 }
 
 fn read_cluster_level(from: &mut StateReader<'_>) -> ReadResult<Level> {
-    if from.version < 11 {
+    if from.version < VERSION_WITH_USERS {
         return Ok(Level::FIRST);
     }
     let number = from.u16()?;
@@ -256,7 +219,8 @@ fn read_shared_config(from: &mut StateReader<'_>) -> ReadResult<SharedConfig> {
 }
 
 fn read_failover_grace(from: &mut StateReader<'_>) -> ReadResult<FailoverGrace> {
-    let (from_stamp, until) = (from.stamp()?, from.stamp()?);
+    let from_stamp = from.stamp()?;
+    let until = from.stamp()?;
     let has_started = from.bool()?;
     let started_at = from.stamp()?;
     if !has_started && started_at != ClusterTime::ZERO {
@@ -318,7 +282,7 @@ pub(super) fn read_applied_commands(
     let mut window = AppliedCommands {
         boot: Boot::new(from.u64()?),
         highest: from.u64()?,
-        unresponsive: from.version >= 11 && from.bool()?,
+        unresponsive: from.version >= VERSION_WITH_USERS && from.bool()?,
         ..AppliedCommands::default()
     };
     for words in window.seen.chunks_mut(WORDS_PER_MASK) {
@@ -346,9 +310,9 @@ fn write_deferred_task(to: &mut StateWriter<'_>, machine: &Machine, work: Deferr
             to.u8(2);
             to.record_ref(session);
         }
-        DeferredTask::Review(limit) => {
+        DeferredTask::Review(zone, limit_id) => {
             to.u8(3);
-            write_limit_review(to, machine, limit);
+            write_limit_review(to, machine, zone, limit_id);
         }
         DeferredTask::TaintReview(zone) => {
             to.u8(5);
@@ -391,15 +355,17 @@ pub(super) fn read_deferred_task(
         1 => DeferredTask::Queue(from.record_ref()?),
         2 => DeferredTask::Session(from.record_ref()?),
         RECHECK
-            if from.version >= 13 && machine.recheck.is_none() && machine.deferred.is_empty() =>
+            if from.version >= VERSION_WITH_TIME_OF_DAY
+                && machine.recheck.is_none()
+                && machine.deferred.is_empty() =>
         {
             machine.removed_users = pools::read_removed_users(from)?;
             machine.recheck = Some(read_recheck_pass(from)?);
             return Ok(());
         }
-        3 if from.version >= 13 => read_limit_review(from, machine)?,
-        5 if from.version >= 14 => read_taint_review(from, machine)?,
-        6 if from.version >= 16 => pools::read_sweep(from, machine)?,
+        3 if from.version >= VERSION_WITH_TIME_OF_DAY => read_limit_review(from, machine)?,
+        5 if from.version >= VERSION_WITH_OWNERS => read_taint_review(from, machine)?,
+        6 if from.version >= VERSION_WITH_POOLS => pools::read_sweep(from, machine)?,
         other => {
             return from.invalid_value_error(
                 1,

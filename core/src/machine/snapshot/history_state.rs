@@ -2,6 +2,7 @@
 
 use super::lock_records::{read_lock_key, read_tags};
 use super::primitives::{ReadResult, StateReader, StateWriter};
+use super::versions::VERSION_WITH_COUNTS;
 use crate::base::limits::{HOLDER_BYTES_MAX, PRINCIPAL_BYTES_MAX, REASON_BYTES_MAX};
 use crate::base::time::TimeOfDay;
 use crate::machine::len_to_u64;
@@ -59,7 +60,7 @@ pub(super) fn write_refusal_rows(to: &mut StateWriter<'_>, rows: &[RefusalRow]) 
 }
 
 pub(super) fn read_refusal_rows(from: &mut StateReader<'_>) -> ReadResult<Vec<RefusalRow>> {
-    if from.version < 15 {
+    if from.version < VERSION_WITH_COUNTS {
         return Ok(Vec::new());
     }
     let count = from.list_len(

@@ -12,12 +12,13 @@ use crate::machine::store::records::DeferredTask;
 pub(super) fn write_limit_review(
     to: &mut StateWriter<'_>,
     machine: &Machine,
-    limit: (ZoneId, u64),
+    zone: ZoneId,
+    limit_id: u64,
 ) {
-    let Some(review) = machine.reviews.get(limit) else {
+    let Some(review) = machine.reviews.get(zone, limit_id) else {
         panic!("a review in the work list is unfinished");
     };
-    to.u32(limit.0.get());
+    to.u32(zone.get());
     to.short_string(review.name.as_bytes());
     write_queue_key(to, review.after);
 }

@@ -11,6 +11,7 @@ use super::lock_records::{
 };
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::{Restorable, ValidationResult, check_zone_exists, ensure};
+use super::versions::{VERSION_WITH_OWNERS, VERSION_WITH_TIME_OF_DAY, VERSION_WITH_USERS};
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::{ItemId, ZoneId};
 use crate::base::limits::{
@@ -54,7 +55,7 @@ impl SnapshotRecord for Limit {
     fn read_from(from: &mut StateReader<'_>, _: Ref<Self>) -> ReadResult<Self> {
         let narrow = |max| u32::try_from(max).unwrap_or(u32::MAX);
         let zone = ZoneId::new(from.u32()?);
-        let has_period = from.skip_marker(PERIOD, 14)?;
+        let has_period = from.skip_marker(PERIOD, VERSION_WITH_OWNERS)?;
         let period_ms = has_period.then(|| from.u64()).transpose()?;
         Ok(Self {
             zone,
@@ -137,7 +138,7 @@ fn write_item_failure(to: &mut StateWriter<'_>, failure: Option<&ItemFailure>) {
 }
 
 fn read_item_failure(from: &mut StateReader<'_>) -> ReadResult<Option<Box<ItemFailure>>> {
-    if !from.skip_marker(FAILURE, 13)? {
+    if !from.skip_marker(FAILURE, VERSION_WITH_TIME_OF_DAY)? {
         return Ok(None);
     }
     let worker = from.short_string(HOLDER_BYTES_MAX)?;
@@ -201,16 +202,12 @@ pub(super) fn write_requested_locks(to: &mut StateWriter<'_>, requested: Option<
     }
 }
 
-/// The locks that an indirect claim asked for, if `kind` announces them, and the kind that follows.
-pub(super) fn read_requested_locks(
-    from: &mut StateReader<'_>,
-    kind: u8,
-) -> ReadResult<(Option<Box<LockSet>>, u8)> {
-    if kind != INDIRECT || from.version < 11 {
-        return Ok((None, kind));
-    }
-    match LockSet::new(read_lock_parts(from)?) {
-        Ok(requested) => Ok((Some(Box::new(requested)), from.u8()?)),
-        Err(_) => from.invalid_value_error(0, "the keys of one claim", 0),
-    }
+/// The locks that an indirect claim asked for.
+pub(super) fn read_requested_locks(from: &mut StateReader<'_>) -> ReadResult<Option<Box<LockSet>>> {
+    from.optional(INDIRECT, VERSION_WITH_USERS, |from| {
+        match LockSet::new(read_lock_parts(from)?) {
+            Ok(requested) => Ok(Box::new(requested)),
+            Err(_) => from.invalid_value_error(0, "the keys of one claim", 0),
+        }
+    })
 }

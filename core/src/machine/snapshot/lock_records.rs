@@ -10,6 +10,10 @@ use super::pools;
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::taints::{read_ticket_taints, write_ticket_taints};
 use super::users::{read_owner, read_user_ref, write_owner, write_user_ref};
+use super::versions::{
+    VERSION_WITH_COUNTS, VERSION_WITH_OWNERS, VERSION_WITH_POOLS, VERSION_WITH_TIME_OF_DAY,
+    VERSION_WITH_USERS,
+};
 use crate::base::collections::circular_list::RingLinks;
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, RequestId, RequestSeq, TicketId, Version, ZoneId};
@@ -113,7 +117,7 @@ impl SnapshotRecord for LockMetadata {
         data.version = Version::new(from.u64()?);
         data.fence = Fence::new(from.u64()?);
         data.gate = Fence::new(from.counter()?);
-        if from.version >= 15 && from.skip_empty_string() {
+        if from.version >= VERSION_WITH_COUNTS && from.skip_empty_string() {
             data.refusing_taints = read_tags(from)?.into();
             data.taint_origins = read_taint_origins(from)?;
         }
@@ -167,7 +171,7 @@ impl SnapshotRecord for KeyedRequest {
             hash: from.u64()?,
             forget_at: from.stamp()?,
             booking: pools::read_booking_name(from, zone)?,
-            is_token_unissued: from.skip_marker(pools::TOKEN_UNISSUED, pools::SINCE)?,
+            is_token_unissued: from.skip_marker(pools::TOKEN_UNISSUED, VERSION_WITH_POOLS)?,
             outcome: RequestOutcome::read_from(from)?,
         })
     }
@@ -189,13 +193,16 @@ impl SnapshotRecord for Grant {
     }
 
     fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
-        let (fence, since) = (Fence::new(from.u64()?), from.stamp()?);
-        let (zone, request) = (ZoneId::new(from.u32()?), from.optional_ref()?);
-        let (entered, delay_ms) = (read_reentry_count(from)?, read_lock_delay(from)?);
+        let fence = Fence::new(from.u64()?);
+        let since = from.stamp()?;
+        let zone = ZoneId::new(from.u32()?);
+        let request = from.optional_ref()?;
+        let entered = read_reentry_count(from)?;
+        let delay_ms = read_lock_delay(from)?;
         let holder = from.short_string(HOLDER_BYTES_MAX)?.into();
         let arrival = pools::read_arrival(from)?;
-        let (user, number) = read_user_ref(from)?;
-        let (owner, number) = read_owner(from, number)?;
+        let user = read_user_ref(from)?;
+        let owner = read_owner(from)?;
         let (names, owner_len) = Self::pack_names(holder, owner);
         let mut grant = Self {
             fence,
@@ -209,7 +216,7 @@ impl SnapshotRecord for Grant {
             owner_len,
             has_arrival: false,
             user,
-            state: read_grant_state(number, from, at)?,
+            state: read_grant_state(from, at)?,
         };
         if let Some(arrival) = arrival {
             grant.set_arrival(arrival);
@@ -279,13 +286,10 @@ fn write_expiry(to: &mut StateWriter<'_>, expiry: &Expiry) {
     }
 }
 
-fn read_grant_state(
-    kind: u8,
-    from: &mut StateReader<'_>,
-    at: Ref<Grant>,
-) -> ReadResult<GrantState> {
+fn read_grant_state(from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResult<GrantState> {
+    let kind = from.u8()?;
     Ok(match kind {
-        4 | IN_LOCK_DELAY | IN_MINIMUM_TIME if kind == 4 || from.version >= 15 => {
+        4 | IN_LOCK_DELAY | IN_MINIMUM_TIME if kind == 4 || from.version >= VERSION_WITH_COUNTS => {
             GrantState::Lost {
                 until: from.stamp()?,
                 closure: match kind {
@@ -295,7 +299,7 @@ fn read_grant_state(
                 },
             }
         }
-        5 | REVOKED_BY if kind == 5 || from.version >= 14 => {
+        5 | REVOKED_BY if kind == 5 || from.version >= VERSION_WITH_OWNERS => {
             let operator = (kind == REVOKED_BY)
                 .then(|| read_operator_cause(from))
                 .transpose()?;
@@ -315,7 +319,7 @@ fn read_grant_state(
                 operator,
             }))
         }
-        8 if from.version >= 11 => {
+        8 if from.version >= VERSION_WITH_USERS => {
             let requests = read_command_ids(from, ANSWERED_MAX)?;
             let number = from.u8()?;
             let expiry = read_expiry(number, from, at)?;
@@ -334,7 +338,7 @@ fn read_grant_state(
 
 fn read_expiry(number: u8, from: &mut StateReader<'_>, at: Ref<Grant>) -> ReadResult<Expiry> {
     Ok(match number {
-        1 | 9 if number == 1 || from.version >= 13 => Expiry::Lease(Lease {
+        1 | 9 if number == 1 || from.version >= VERSION_WITH_TIME_OF_DAY => Expiry::Lease(Lease {
             deadline: from.stamp()?,
             ttl_ms: from.u32()?,
             renewal: (number == 9).then(|| from.u32()).transpose()?,
@@ -386,7 +390,8 @@ pub(super) fn write_queue_key(to: &mut StateWriter<'_>, turn: QueueKey) {
 }
 
 pub(super) fn read_queue_key(from: &mut StateReader<'_>) -> ReadResult<QueueKey> {
-    let (arrival, ticket) = (from.stamp()?, TicketId::new(from.u64()?));
+    let arrival = from.stamp()?;
+    let ticket = TicketId::new(from.u64()?);
     Ok(QueueKey::from_numbers(arrival, ticket))
 }
 
@@ -458,43 +463,33 @@ impl SnapshotRecord for Ticket {
             to.u8(MOVED_BACK);
             to.stamp(self.queued_at);
         }
-        // Claims of the first level have no `callers`, and keep their old format.
-        let known = if self.presence.is_some() { 3 } else { 0 };
-        match &self.requester {
-            Requester::Anonymous => to.u8(1 + known),
-            Requester::Key(request) => {
-                to.u8(2 + known);
-                to.record_ref(*request);
-            }
-            Requester::Session { session, seq, .. } => {
-                to.u8(3 + known);
-                to.record_ref(*session);
-                to.u64(seq.get());
-            }
-        }
-        if let Some(callers) = &self.presence {
-            write_waiter_presence(to, callers);
-        }
+        write_requester(to, &self.requester, self.presence.as_deref());
     }
 
     fn read_from(from: &mut StateReader<'_>, at: Ref<Self>) -> ReadResult<Self> {
-        let (id, zone) = (TicketId::new(from.u64()?), ZoneId::new(from.u32()?));
+        let id = TicketId::new(from.u64()?);
+        let zone = ZoneId::new(from.u32()?);
         let pool = pools::read_pool_terms(from)?;
         let booking = pools::read_booking_state(from)?;
-        let (life, holder) = (read_lifetime(from)?, from.short_string(HOLDER_BYTES_MAX)?);
-        let (since, deadline) = (from.stamp()?, from.stamp()?);
-        let (offered, reentrant) = (from.bool()?, from.bool()?);
-        let (delay_ms, priority) = (read_lock_delay(from)?, read_priority(from)?);
-        let (any, converts) = (from.bool()?, from.optional_ref()?);
-        let (user, requester) = read_user_ref(from)?;
-        let (requested, requester) = read_requested_locks(from, requester)?;
-        let (value, requester) = read_claim_value(from, requester)?;
-        let (owner, requester) = read_owner(from, requester)?;
-        let (taints, requester) = read_ticket_taints(from, requester)?;
-        let (any_count, requester) = read_any_count(from, requester)?;
-        let (queued_at, requester) = read_queue_time(from, requester, since)?;
+        let lifetime = read_lifetime(from)?;
+        let holder = from.short_string(HOLDER_BYTES_MAX)?;
+        let since = from.stamp()?;
+        let deadline = from.stamp()?;
+        let offered = from.bool()?;
+        let reentrant = from.bool()?;
+        let delay_ms = read_lock_delay(from)?;
+        let priority = read_priority(from)?;
+        let any = from.bool()?;
+        let converts = from.optional_ref()?;
+        let user = read_user_ref(from)?;
+        let requested = read_requested_locks(from)?;
+        let value = from.optional(WITH_VALUE, VERSION_WITH_TIME_OF_DAY, read_claim_value)?;
+        let owner = read_owner(from)?;
+        let taints = read_ticket_taints(from)?;
+        let any_count = from.optional(WITH_COUNT, VERSION_WITH_COUNTS, read_any_count)?;
+        let queued_at = read_queue_time(from, since)?;
         let options = GrantOptions {
-            lifetime: life,
+            lifetime,
             holder: holder.into(),
             owner: owner.into(),
             reentrant,
@@ -515,18 +510,7 @@ impl SnapshotRecord for Ticket {
                 1,
             );
         }
-        let is_known = from.version >= 11 && matches!(requester, 4..=6);
-        let requester = match if is_known { requester - 3 } else { requester } {
-            1 => Requester::Anonymous,
-            2 => Requester::Key(from.record_ref()?),
-            3 => Requester::Session {
-                session: from.record_ref()?,
-                seq: RequestSeq::new(from.u64()?),
-                links: RingLinks::unlinked(at),
-            },
-            other => return from.invalid_value_error(1, "whose ticket, 1 to 6", other.into()),
-        };
-        let callers = is_known.then(|| read_waiter_presence(from)).transpose()?;
+        let (requester, presence) = read_requester(from, at)?;
         Ok(Self {
             id,
             zone,
@@ -536,23 +520,66 @@ impl SnapshotRecord for Ticket {
             deadline,
             offered,
             action: converts.map_or(TicketAction::Acquire(options), TicketAction::Convert),
-            presence: callers.map(Box::new),
+            presence: presence.map(Box::new),
             taints,
             requester,
         })
     }
 }
 
+/// Is added to the kind of a ticket if its presence follows. Claims of the first level have none.
+const WITH_PRESENCE: u8 = 3;
+
+fn write_requester(
+    to: &mut StateWriter<'_>,
+    requester: &Requester,
+    presence: Option<&WaiterPresence>,
+) {
+    let offset = presence.map_or(0, |_| WITH_PRESENCE);
+    match requester {
+        Requester::Anonymous => to.u8(1 + offset),
+        Requester::Key(request) => {
+            to.u8(2 + offset);
+            to.record_ref(*request);
+        }
+        Requester::Session { session, seq, .. } => {
+            to.u8(3 + offset);
+            to.record_ref(*session);
+            to.u64(seq.get());
+        }
+    }
+    if let Some(presence) = presence {
+        write_waiter_presence(to, presence);
+    }
+}
+
+fn read_requester(
+    from: &mut StateReader<'_>,
+    at: Ref<Ticket>,
+) -> ReadResult<(Requester, Option<WaiterPresence>)> {
+    let kind = from.u8()?;
+    let has_presence = from.version >= VERSION_WITH_USERS && matches!(kind, 4..=6);
+    let offset = if has_presence { WITH_PRESENCE } else { 0 };
+    let requester = match kind - offset {
+        1 => Requester::Anonymous,
+        2 => Requester::Key(from.record_ref()?),
+        3 => Requester::Session {
+            session: from.record_ref()?,
+            seq: RequestSeq::new(from.u64()?),
+            links: RingLinks::unlinked(at),
+        },
+        other => return from.invalid_value_error(1, "whose ticket, 1 to 6", other.into()),
+    };
+    let presence = has_presence.then(|| read_waiter_presence(from));
+    Ok((requester, presence.transpose()?))
+}
+
 /// Stands before the kind of a ticket that began as a claim for any.
 const WITH_COUNT: u8 = 15;
 
-/// The count that `kind` announces, if any, and the kind that follows.
-fn read_any_count(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<u8>, u8)> {
-    if kind != WITH_COUNT || from.version < 15 {
-        return Ok((None, kind));
-    }
+fn read_any_count(from: &mut StateReader<'_>) -> ReadResult<u8> {
     match from.u8()? {
-        count if (1..=CLAIM_KEYS_MAX).contains(&count.into()) => Ok((Some(count), from.u8()?)),
+        count if (1..=CLAIM_KEYS_MAX).contains(&count.into()) => Ok(count),
         other => from.invalid_value_error(1, "a count of locks, 1 to 64", other.into()),
     }
 }
@@ -560,18 +587,12 @@ fn read_any_count(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<u8
 /// Stands before the kind of a ticket that was moved to the back of its queues.
 const MOVED_BACK: u8 = 14;
 
-/// The time that `kind` announces, or else `since`; and the kind that follows.
-fn read_queue_time(
-    from: &mut StateReader<'_>,
-    kind: u8,
-    since: ClusterTime,
-) -> ReadResult<(ClusterTime, u8)> {
-    if kind != MOVED_BACK || from.version < 14 {
-        return Ok((since, kind));
-    }
-    match from.stamp()? {
-        time if time > since => Ok((time, from.u8()?)),
-        _ => from.invalid_value_error(8, "a time after the start of the wait", 0),
+/// The time from which a ticket has its position, if its wait began at `since`.
+fn read_queue_time(from: &mut StateReader<'_>, since: ClusterTime) -> ReadResult<ClusterTime> {
+    match from.optional(MOVED_BACK, VERSION_WITH_OWNERS, StateReader::stamp)? {
+        None => Ok(since),
+        Some(time) if time > since => Ok(time),
+        Some(_) => from.invalid_value_error(8, "a time after the start of the wait", 0),
     }
 }
 
@@ -585,23 +606,19 @@ fn write_claim_value(to: &mut StateWriter<'_>, value: Option<&[u8]>) {
     }
 }
 
-/// The value of a claim, if `kind` announces one, and the kind that follows.
-fn read_claim_value(from: &mut StateReader<'_>, kind: u8) -> ReadResult<(Option<Box<[u8]>>, u8)> {
-    if kind != WITH_VALUE || from.version < 13 {
-        return Ok((None, kind));
-    }
+fn read_claim_value(from: &mut StateReader<'_>) -> ReadResult<Box<[u8]>> {
     match from.string(VALUE_BYTES_MAX)? {
         [] => from.invalid_value_error(0, "a value", 0),
-        value => Ok((Some(value.into()), from.u8()?)),
+        value => Ok(value.into()),
     }
 }
 
-fn write_waiter_presence(to: &mut StateWriter<'_>, callers: &WaiterPresence) {
-    to.stamp(callers.until);
-    to.u8(callers.state.snapshot_code());
-    to.bool(callers.is_polling);
-    write_command_ids(to, &callers.servers);
-    write_lock_parts(to, callers.other_locks.len(), callers.other_locks.iter());
+fn write_waiter_presence(to: &mut StateWriter<'_>, presence: &WaiterPresence) {
+    to.stamp(presence.until);
+    to.u8(presence.state.snapshot_code());
+    to.bool(presence.is_polling);
+    write_command_ids(to, &presence.servers);
+    write_lock_parts(to, presence.other_locks.len(), presence.other_locks.iter());
 }
 
 pub(super) fn write_lock_parts<'a>(
@@ -620,7 +637,8 @@ fn read_waiter_presence(from: &mut StateReader<'_>) -> ReadResult<WaiterPresence
     let until = from.stamp()?;
     let expected = "the presence of a caller, 0 to 2";
     let state = from.enum_variant(&PresenceState::ALL, PresenceState::snapshot_code, expected)?;
-    let (returns, servers) = (from.bool()?, read_command_ids(from, SERVERS_MAX)?);
+    let is_polling = from.bool()?;
+    let servers = read_command_ids(from, SERVERS_MAX)?;
     if !servers.is_sorted_by(|one, next| one.node < next.node) {
         return from.invalid_value_error(0, "each server once", 0);
     }
@@ -628,7 +646,7 @@ fn read_waiter_presence(from: &mut StateReader<'_>) -> ReadResult<WaiterPresence
         servers,
         until,
         state,
-        is_polling: returns,
+        is_polling,
         other_locks: read_lock_parts(from)?,
     })
 }

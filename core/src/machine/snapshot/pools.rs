@@ -2,6 +2,7 @@
 
 use super::lock_records::{read_mode, read_priority, read_tags, write_mode};
 use super::primitives::{ReadResult, StateReader, StateWriter};
+use super::versions::{VERSION_WITH_ARRIVALS, VERSION_WITH_POOLS};
 use crate::base::ids::ZoneId;
 use crate::base::limits::{
     COMMAND_BYTES_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX, SELECTOR_BYTES_MAX,
@@ -22,8 +23,6 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use bytes::Bytes;
 
-pub(super) const SINCE: u16 = 16;
-const SINCE_LEVEL_7: u16 = 17;
 /// These stand before the lifetime of a ticket, the user of a grant, the outcome of a request, or the flags of a
 /// pass.
 const WITH_POOL: u8 = 30;
@@ -49,8 +48,8 @@ pub(super) fn write_pool_terms(to: &mut StateWriter<'_>, terms: Option<&PoolTerm
 }
 
 pub(super) fn read_pool_terms(from: &mut StateReader<'_>) -> ReadResult<Option<Box<PoolTerms>>> {
-    let is_dispatched = from.skip_marker(WITH_POOL, SINCE)?;
-    if !is_dispatched && !from.skip_marker(WITH_UNDISPATCHED_POOL, SINCE_LEVEL_7)? {
+    let is_dispatched = from.skip_marker(WITH_POOL, VERSION_WITH_POOLS)?;
+    if !is_dispatched && !from.skip_marker(WITH_UNDISPATCHED_POOL, VERSION_WITH_ARRIVALS)? {
         return Ok(None);
     }
     let (class, first_choice) = read_class(from)?;
@@ -125,7 +124,7 @@ pub(super) fn write_booking_state(to: &mut StateWriter<'_>, state: Option<Bookin
 }
 
 pub(super) fn read_booking_state(from: &mut StateReader<'_>) -> ReadResult<Option<BookingState>> {
-    if !from.skip_marker(WITH_BOOKING, SINCE)? {
+    if !from.skip_marker(WITH_BOOKING, VERSION_WITH_POOLS)? {
         return Ok(None);
     }
     Ok(Some(match from.u8()? {
@@ -149,7 +148,7 @@ pub(super) fn read_booking_name(
     from: &mut StateReader<'_>,
     zone: ZoneId,
 ) -> ReadResult<Option<Box<BookingName>>> {
-    if !from.skip_marker(WITH_BOOKING, SINCE)? {
+    if !from.skip_marker(WITH_BOOKING, VERSION_WITH_POOLS)? {
         return Ok(None);
     }
     Ok(Some(Box::new(BookingName {
@@ -168,7 +167,7 @@ pub(super) fn write_arrival(to: &mut StateWriter<'_>, arrival: Option<ClusterTim
 }
 
 pub(super) fn read_arrival(from: &mut StateReader<'_>) -> ReadResult<Option<ClusterTime>> {
-    let is_present = from.skip_marker(WITH_ARRIVAL, SINCE_LEVEL_7)?;
+    let is_present = from.skip_marker(WITH_ARRIVAL, VERSION_WITH_ARRIVALS)?;
     is_present.then(|| from.stamp()).transpose()
 }
 
@@ -181,7 +180,7 @@ pub(super) fn write_removed_users(to: &mut StateWriter<'_>, users: &BTreeSet<Box
 
 pub(super) fn read_removed_users(from: &mut StateReader<'_>) -> ReadResult<BTreeSet<Box<[u8]>>> {
     let mut users = BTreeSet::new();
-    while from.skip_marker(REMOVED_USER, SINCE)? {
+    while from.skip_marker(REMOVED_USER, VERSION_WITH_POOLS)? {
         users.insert(from.string(PRINCIPAL_BYTES_MAX)?.into());
     }
     Ok(users)
@@ -203,8 +202,8 @@ pub(super) fn write_sweep(to: &mut StateWriter<'_>, machine: &Machine, zone: Zon
     sweep
         .next
         .iter()
-        .for_each(|it| write_classes(to, NEXT_CLASSES, it));
-    to.bool(sweep.next.as_ref().is_some_and(|it| it.is_whole));
+        .for_each(|scope| write_classes(to, NEXT_CLASSES, scope));
+    to.bool(sweep.next.as_ref().is_some_and(|scope| scope.is_whole));
 }
 
 fn write_classes(to: &mut StateWriter<'_>, marker: u8, scope: &SweepScope) {
@@ -216,7 +215,7 @@ fn write_classes(to: &mut StateWriter<'_>, marker: u8, scope: &SweepScope) {
 
 fn read_classes(from: &mut StateReader<'_>, marker: u8) -> ReadResult<BTreeSet<PoolClass>> {
     let mut classes = BTreeSet::new();
-    while classes.len() < SWEPT_CLASSES_MAX && from.skip_marker(marker, SINCE_LEVEL_7)? {
+    while classes.len() < SWEPT_CLASSES_MAX && from.skip_marker(marker, VERSION_WITH_ARRIVALS)? {
         classes.insert(read_class(from)?.0);
     }
     Ok(classes)
@@ -230,9 +229,9 @@ pub(super) fn read_sweep(
     let zone = ZoneId::new(from.u32()?);
     let mut sweep = DeviceSweep {
         last_visited: from.string(KEY_BYTES_MAX)?.into(),
-        follows_whole_pass: from.skip_marker(AFTER_WHOLE_PASS, SINCE_LEVEL_7)?,
+        follows_whole_pass: from.skip_marker(AFTER_WHOLE_PASS, VERSION_WITH_ARRIVALS)?,
         scope: SweepScope {
-            is_whole: !from.skip_marker(PARTIAL_PASS, SINCE_LEVEL_7)?,
+            is_whole: !from.skip_marker(PARTIAL_PASS, VERSION_WITH_ARRIVALS)?,
             classes: read_classes(from, SWEPT_CLASSES)?,
         },
         next: Some(SweepScope {
@@ -242,7 +241,7 @@ pub(super) fn read_sweep(
     };
     sweep
         .next
-        .take_if(|it| !it.is_whole && it.classes.is_empty());
+        .take_if(|scope| !scope.is_whole && scope.classes.is_empty());
     match machine.sweeps.insert(zone, sweep) {
         None => Ok(DeferredTask::DeviceSweep(zone)),
         Some(_) => from.invalid_value_error(0, "one sweep of the devices of a zone", 0),

@@ -154,6 +154,17 @@ impl<'a> StateReader<'a> {
         Ok(is_present)
     }
 
+    /// Reads a field that is present only after its marker, in snapshots from the version `since` on.
+    pub(super) fn optional<T>(
+        &mut self,
+        marker: u8,
+        since: u16,
+        read: impl FnOnce(&mut Self) -> ReadResult<T>,
+    ) -> ReadResult<Option<T>> {
+        let is_present = self.skip_marker(marker, since)?;
+        is_present.then(|| read(self)).transpose()
+    }
+
     /// Skips the next string if it is empty, and returns whether it was.
     pub(super) fn skip_empty_string(&mut self) -> bool {
         let rest = self.bytes.get(self.offset..).unwrap_or_default();
@@ -213,7 +224,8 @@ impl<'a> StateReader<'a> {
     }
 
     pub(super) fn command_id(&mut self) -> ReadResult<CommandId> {
-        let (node, boot) = (NodeId::new(self.u64()?), Boot::new(self.u64()?));
+        let node = NodeId::new(self.u64()?);
+        let boot = Boot::new(self.u64()?);
         self.u64().map(|seq| CommandId { node, boot, seq })
     }
 

@@ -38,7 +38,9 @@ impl Machine {
                     let session = self.sessions.try_at(*at);
                     session.is_some_and(|session| session.ending.is_some()) && over.insert(at.raw())
                 }
-                DeferredTask::Review(limit) => self.reviews.get(*limit).is_some(),
+                DeferredTask::Review(zone, limit_id) => {
+                    self.reviews.get(*zone, *limit_id).is_some()
+                }
                 DeferredTask::TaintReview(zone) | DeferredTask::DeviceSweep(zone) => {
                     self.zones.contains_key(zone)
                 }

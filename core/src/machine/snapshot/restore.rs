@@ -13,6 +13,7 @@ use crate::base::collections::record_table::GROUP;
 use crate::base::hash::StreamHasher;
 use crate::base::ids::{Seed, Slot, SnapshotId};
 use crate::machine::integrity::audit::Violation;
+use crate::machine::snapshot::versions;
 use crate::machine::view::lock_events::ZoneEventLogs;
 use crate::machine::{Limits, Machine, StateScope, len_to_u64};
 use alloc::vec::Vec;
@@ -107,9 +108,9 @@ impl SnapshotRestorer {
 
     /// Sets which parts of the state the machine keeps.
     #[must_use]
-    pub fn with_scope(mut self, form: StateScope) -> Self {
+    pub fn with_scope(mut self, scope: StateScope) -> Self {
         assert!(!self.has_begun(), "a machine keeps the same from the first");
-        self.machine.scope = form;
+        self.machine.scope = scope;
         self
     }
 
@@ -156,11 +157,13 @@ impl SnapshotRestorer {
             let offset = self.consumed.saturating_add(len_to_u64(self.carry.len()));
             return Err(RestoreError::Ends { offset });
         }
-        let (expected, found) = (self.id.hash, self.hash.digest());
+        let expected = self.id.hash;
+        let found = self.hash.digest();
         if found != expected {
             return Err(RestoreError::Hash { found, expected });
         }
-        let (expected, found) = (self.id.slot, self.machine.applied);
+        let expected = self.id.slot;
+        let found = self.machine.applied;
         if found != expected {
             return Err(RestoreError::Slot { found, expected });
         }
@@ -208,7 +211,7 @@ impl SnapshotRestorer {
                     found,
                 }) => return Err(self.invalid_content_error(at, expected, found)),
                 Err(SnapshotReadError::UnknownVersion { found }) => {
-                    let expected = global_state::VERSION;
+                    let expected = versions::VERSION;
                     return Err(RestoreError::Version { found, expected });
                 }
             }

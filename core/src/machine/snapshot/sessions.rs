@@ -4,6 +4,7 @@ use super::lock_records::SnapshotRecord;
 use super::operator_cause::{read_operator_cause, write_operator_cause};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::retry_outcomes::{read_session_answers, write_session_answers};
+use super::versions::VERSION_WITH_OWNERS;
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::{Fence, RequestSeq, SessionId, ZoneId};
 use crate::base::limits::{IDENTIFIER_BYTES_MAX, SESSION_SERVERS_MAX, TAKEN_MAX};
@@ -29,7 +30,7 @@ impl SnapshotRecord for Session {
         to.u32(self.ttl_ms);
         to.stamp(self.deadline);
         to.u64(self.done_through.get());
-        let kill = self.kill.as_ref().filter(|it| it.is_agreed);
+        let kill = self.kill.as_ref().filter(|kill| kill.is_agreed);
         let ending = match self.ending {
             None => 0,
             Some(SessionEnding::Expired) => 1,
@@ -69,7 +70,7 @@ impl SnapshotRecord for Session {
             1 => Some(SessionEnding::Expired),
             2 => Some(SessionEnding::Closed),
             3 => Some(SessionEnding::Killed),
-            KILLED_BY if from.version >= 14 => Some(SessionEnding::Killed),
+            KILLED_BY if from.version >= VERSION_WITH_OWNERS => Some(SessionEnding::Killed),
             _ => {
                 return from.invalid_value_error(
                     1,

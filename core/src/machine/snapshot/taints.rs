@@ -3,6 +3,7 @@
 
 use super::lock_records::{read_lock_parts, read_tags, write_lock_parts};
 use super::primitives::{ReadResult, StateReader, StateWriter};
+use super::versions::{VERSION_WITH_ARRIVALS, VERSION_WITH_OWNERS};
 use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::Machine;
 use crate::machine::lock::taint_review::{SELECTED_CLAIMS_MAX, TaintReview, TicketTaints};
@@ -25,20 +26,16 @@ pub(super) fn write_ticket_taints(to: &mut StateWriter<'_>, taints: Option<&Tick
     }
 }
 
-/// What `kind` announces, if anything; and the kind that follows.
 pub(super) fn read_ticket_taints(
     from: &mut StateReader<'_>,
-    kind: u8,
-) -> ReadResult<(Option<Box<TicketTaints>>, u8)> {
-    if kind != WITH_TOLERATIONS || from.version < 14 {
-        return Ok((None, kind));
-    }
-    let taints = TicketTaints {
-        tolerated: Tags::from_canonical(read_tags(from)?),
-        is_blocked: from.bool()?,
-        skipped_locks: read_lock_parts(from)?,
-    };
-    Ok((Some(Box::new(taints)), from.u8()?))
+) -> ReadResult<Option<Box<TicketTaints>>> {
+    from.optional(WITH_TOLERATIONS, VERSION_WITH_OWNERS, |from| {
+        Ok(Box::new(TicketTaints {
+            tolerated: Tags::from_canonical(read_tags(from)?),
+            is_blocked: from.bool()?,
+            skipped_locks: read_lock_parts(from)?,
+        }))
+    })
 }
 
 pub(super) fn write_taint_review(to: &mut StateWriter<'_>, machine: &Machine, zone: ZoneId) {
@@ -62,7 +59,9 @@ pub(super) fn read_taint_review(
     let zone = ZoneId::new(from.u32()?);
     let last_checked = TicketId::new(from.u64()?);
     let mut selected = BTreeSet::new();
-    while selected.len() < SELECTED_CLAIMS_MAX && from.skip_marker(SELECTED_CLAIM, 17)? {
+    while selected.len() < SELECTED_CLAIMS_MAX
+        && from.skip_marker(SELECTED_CLAIM, VERSION_WITH_ARRIVALS)?
+    {
         selected.insert(TicketId::new(from.u64()?));
     }
     let review = TaintReview {

@@ -2,6 +2,7 @@
 
 use super::lock_records::SnapshotRecord;
 use super::primitives::{ReadResult, StateReader, StateWriter};
+use super::versions::{VERSION_WITH_OWNERS, VERSION_WITH_USERS};
 use crate::base::collections::record_table::Ref;
 use crate::base::ids::ZoneId;
 use crate::base::limits::{OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX};
@@ -32,12 +33,8 @@ pub(super) fn write_user_ref(to: &mut StateWriter<'_>, user: Option<Ref<User>>) 
     }
 }
 
-/// The user, if any, and the kind that follows.
-pub(super) fn read_user_ref(from: &mut StateReader<'_>) -> ReadResult<(Option<Ref<User>>, u8)> {
-    match from.u8()? {
-        OF_USER if from.version >= 11 => Ok((Some(from.record_ref()?), from.u8()?)),
-        kind => Ok((None, kind)),
-    }
+pub(super) fn read_user_ref(from: &mut StateReader<'_>) -> ReadResult<Option<Ref<User>>> {
+    from.optional(OF_USER, VERSION_WITH_USERS, StateReader::record_ref)
 }
 
 /// Stands before the kind of a grant or ticket that has an owner.
@@ -50,13 +47,13 @@ pub(super) fn write_owner(to: &mut StateWriter<'_>, owner: &[u8]) {
     }
 }
 
-/// The owner that `kind` announces, or an empty name; and the kind that follows.
-pub(super) fn read_owner<'a>(from: &mut StateReader<'a>, kind: u8) -> ReadResult<(&'a [u8], u8)> {
-    if kind != WITH_OWNER || from.version < 14 {
-        return Ok((&[], kind));
+/// Empty if there is no owner.
+pub(super) fn read_owner<'a>(from: &mut StateReader<'a>) -> ReadResult<&'a [u8]> {
+    if !from.skip_marker(WITH_OWNER, VERSION_WITH_OWNERS)? {
+        return Ok(&[]);
     }
     match from.short_string(OWNER_BYTES_MAX)? {
         [] => from.invalid_value_error(0, "an owner's name", 0),
-        owner => Ok((owner, from.u8()?)),
+        owner => Ok(owner),
     }
 }

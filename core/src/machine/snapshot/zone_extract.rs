@@ -10,6 +10,7 @@ use super::zone_selection::Selection;
 use crate::base::collections::record_table::SweepKind;
 use crate::base::ids::{Slot, ZoneId};
 use crate::machine::Machine;
+use crate::machine::snapshot::versions;
 use alloc::collections::BTreeSet;
 use alloc::vec;
 use alloc::vec::{IntoIter, Vec};
@@ -85,11 +86,11 @@ impl Machine {
     pub fn begin_extract(&mut self, zones: BTreeSet<ZoneId>) {
         self.abandon_extract();
         let mut out = Vec::new();
-        global_state::write_global_state(&mut StateWriter(&mut out), self, |it| {
-            zones.contains(&it)
+        global_state::write_global_state(&mut StateWriter(&mut out), self, |zone| {
+            zones.contains(&zone)
         });
-        let version = global_state::format_version(self);
-        let mut tables = Vec::from_iter(TABLES.iter().filter(|it| it.since <= version));
+        let version = versions::format_version(self);
+        let mut tables = Vec::from_iter(TABLES.iter().filter(|table| table.since <= version));
         // The counts of holders come first in a snapshot, but only their locks tell their zones.
         tables.rotate_left(1);
         for table in &tables {

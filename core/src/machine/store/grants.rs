@@ -106,7 +106,8 @@ impl Grants {
     /// The holders of a lock after the grant with the fence `last`. If that does not hold it, all.
     pub(crate) fn holders_after(
         &self,
-        (at, lock): (Ref<Lock>, &Lock),
+        at: Ref<Lock>,
+        lock: &Lock,
         last: Fence,
     ) -> impl Iterator<Item = (&Grant, &Hold)> {
         let first = lock.holders;
@@ -289,7 +290,8 @@ impl Grants {
     pub(crate) fn add_hold(
         &mut self,
         grant: Ref<Grant>,
-        (lock, packed_mode): (Ref<Lock>, PackedMode),
+        lock: Ref<Lock>,
+        packed_mode: PackedMode,
         locks: &mut Locks,
         queues: &WaitQueues,
     ) {
@@ -391,7 +393,8 @@ impl Grants {
         let entered = holds().filter(|hold| self.table.at(hold.grant).entered > 0);
         let is_indexed = entered.count() == self.reentrant.len();
         ensure(is_indexed, "a session finds what it may enter again")?;
-        let owners = holds().filter_map(|it| indexed_owner(self.table.at(it.grant), it, locks));
+        let owners =
+            holds().filter_map(|hold| indexed_owner(self.table.at(hold.grant), hold, locks));
         ensure(
             owners.count() == self.owned.len(),
             "an owner finds its grants",

@@ -259,11 +259,9 @@ impl Items {
 
     /// The hash at which the round robin of the workers with this key continues.
     pub(crate) fn round_robin_cursor(&self, zone: ZoneId, workers: &Key) -> u64 {
-        let (cursor, own) = (
-            self.cursors.get(zone, workers.queue()),
-            hash64(workers.as_bytes()),
-        );
-        let last = cursor.and_then(|it| it.last.iter().find(|(of, _)| *of == own));
+        let cursor = self.cursors.get(zone, workers.queue());
+        let own = hash64(workers.as_bytes());
+        let last = cursor.and_then(|cursor| cursor.last.iter().find(|(of, _)| *of == own));
         last.map_or(0, |(_, channel)| channel.wrapping_add(1))
     }
 
@@ -274,13 +272,12 @@ impl Items {
         RoundRobinTurn { workers, channel }: &RoundRobinTurn,
     ) {
         let at = self.cursors.find(zone, channel.queue()).unwrap_or_else(|| {
-            let (queue, last) = (channel.queue().into(), Vec::new());
+            let queue = channel.queue().into();
+            let last = Vec::new();
             self.cursors.insert(RoundRobinCursor { zone, queue, last })
         });
-        let (last, own) = (
-            &mut self.cursors.at_mut(at).last,
-            hash64(workers.as_bytes()),
-        );
+        let last = &mut self.cursors.at_mut(at).last;
+        let own = hash64(workers.as_bytes());
         last.retain(|(of, _)| *of != own);
         last.insert(0, (own, hash64(channel.as_bytes())));
         last.truncate(SELECTORS_MAX);
@@ -332,7 +329,8 @@ impl Items {
     }
 
     pub(crate) fn remove(&mut self, at: Ref<Item>) {
-        let (zone, channel) = (self.table.at(at).zone, self.ensure_channel(at));
+        let zone = self.table.at(at).zone;
+        let channel = self.ensure_channel(at);
         self.edit_channel(channel, |items| {
             items.unindex_item(channel, at);
             let queue = items.queues.at_mut(items.channels.at(channel).queue);
@@ -404,7 +402,7 @@ impl Items {
             queue.ready += 1;
             ready_set_of(queue, &mut self.parked, after).insert(key, after, weight);
         }
-        let Some(before) = before.filter(|it| it.marks != SearchMarks::default()) else {
+        let Some(before) = before.filter(|item| item.marks != SearchMarks::default()) else {
             return;
         };
         let is_next = after.is_some_and(|after| after.at == before.at);
@@ -432,7 +430,8 @@ impl Items {
     /// Adds an item to its channel, its queue and the timers. `was_open` tells whether the queue still
     /// has it among its open items.
     fn index_item(&mut self, channel: Ref<Channel>, at: Ref<Item>, was_open: bool) {
-        let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
+        let item = self.table.at(at);
+        let channel = self.channels.at_mut(channel);
         let queue = self.queues.at_mut(channel.queue);
         queue.counts.adjust(item, |sum, own| sum + own);
         self.bytes.add(item.zone, item.quota_bytes());
@@ -452,7 +451,8 @@ impl Items {
     /// Undoes [`Self::index_item`], except that an open item stays one. Returns whether it is open.
     fn unindex_item(&mut self, channel: Ref<Channel>, at: Ref<Item>) -> bool {
         self.table.stop_timer(at);
-        let (item, channel) = (self.table.at(at), self.channels.at_mut(channel));
+        let item = self.table.at(at);
+        let channel = self.channels.at_mut(channel);
         let queue = self.queues.at_mut(channel.queue);
         queue.counts.adjust(item, |sum, own| sum - own);
         self.bytes.subtract(item.zone, item.quota_bytes());
@@ -497,7 +497,8 @@ impl Items {
         self.rebuild_groups()?;
         self.rebuild_worker_kinds()?;
         let mut cursors = self.cursors.iter();
-        let have_queues = cursors.all(|(_, it)| self.queue(it.zone, &it.queue).is_some());
+        let have_queues =
+            cursors.all(|(_, cursor)| self.queue(cursor.zone, &cursor.queue).is_some());
         ensure(have_queues, "a queue without items has no cursor")
     }
 
@@ -549,11 +550,11 @@ impl Items {
         ensure(is_same && are_indexed, "a group knows its channels")?;
         let is_same = self.queues().all(|own| {
             let other = again.queue(own.zone, &own.name);
-            other.is_some_and(|it| {
-                (it.counts, &it.open, it.ready) == (own.counts, &own.open, own.ready)
-                    && (&it.all, &it.groups) == (&own.all, &own.groups)
-                    && it.by_availability == own.by_availability
-                    && own.ungrouped.is_equivalent_to(&it.ungrouped)
+            other.is_some_and(|queue| {
+                (queue.counts, &queue.open, queue.ready) == (own.counts, &own.open, own.ready)
+                    && (&queue.all, &queue.groups) == (&own.all, &own.groups)
+                    && queue.by_availability == own.by_availability
+                    && own.ungrouped.is_equivalent_to(&queue.ungrouped)
             })
         });
         let are_all =
@@ -576,5 +577,5 @@ fn ready_set_of<'a>(
 
 fn copy_table<T: Clone>(from: &Table<T>, to: &mut Table<T>) {
     from.iter()
-        .for_each(|(at, it)| to.insert_at(at, it.clone()));
+        .for_each(|(at, item)| to.insert_at(at, item.clone()));
 }

@@ -56,7 +56,8 @@ fn trie_root_path(overridden: Option<&str>) -> Vec<u8> {
 
 /// The hashes of the nodes between the root and a limit, and that of its own node.
 fn trie_path_hashes(hasher: NameHasher, limit: &Limit) -> (Vec<u64>, u64) {
-    let (mut path, mut before) = (trie_root_path(limit.overridden_name()), Vec::new());
+    let mut path = trie_root_path(limit.overridden_name());
+    let mut before = Vec::new();
     for pair in limit.group.raw_pairs() {
         pair.encode(&mut path);
         before.push(hasher.hash(limit.zone, &path));
@@ -81,9 +82,9 @@ fn keep_rate_beside_stricter_overrides(family: &mut [ApplicableLimit<'_>]) {
         && rate.limit.period_ms.is_some()
     {
         let name_count = |limit: &Limit| limit.group.raw_pairs().count();
-        rate.is_replaced = overrides.iter().any(|it| {
-            it.limit.capacity() > rate.limit.capacity()
-                || name_count(it.limit) > name_count(rate.limit)
+        rate.is_replaced = overrides.iter().any(|other| {
+            other.limit.capacity() > rate.limit.capacity()
+                || name_count(other.limit) > name_count(rate.limit)
         });
     }
 }
@@ -179,7 +180,7 @@ impl LimitStore {
         let mut found = Vec::new();
         if self.counts.get(zone) > 0 {
             found.reserve(USUAL_LIMITS);
-            self.search_trie((zone, None), pairs, &mut found);
+            self.search_trie(zone, None, pairs, &mut found);
         }
         if level >= Level::VERSION_0_4 && self.has_rates() {
             let families = found.chunk_by_mut(|_, next| next.limit.overridden_name().is_some());
@@ -194,7 +195,8 @@ impl LimitStore {
 
     fn search_trie<'r>(
         &'r self,
-        (zone, overridden): (ZoneId, Option<&'r str>),
+        zone: ZoneId,
+        overridden: Option<&'r str>,
         pairs: &[u8],
         found: &mut Vec<ApplicableLimit<'r>>,
     ) {
@@ -237,14 +239,15 @@ impl LimitStore {
 
     /// Adds the limit that a search has reached, and those of its overrides that apply.
     fn collect_limit_and_overrides<'r>(&'r self, search: &mut TrieSearch<'_, 'r>, at: Ref<Limit>) {
-        let (limit, own) = (self.table.at(at), search.found.len());
+        let limit = self.table.at(at);
+        let own = search.found.len();
         search.found.push(ApplicableLimit {
             limit,
             counter: Key::for_limit_counter(&limit.name, search.matched.iter().copied()),
             is_replaced: false,
         });
         if self.overrides.contains_key(&at.raw()) {
-            self.search_trie((search.zone, Some(&limit.name)), search.pairs, search.found);
+            self.search_trie(search.zone, Some(&limit.name), search.pairs, search.found);
             if let Some([overridden, _, ..]) = search.found.get_mut(own..) {
                 overridden.is_replaced = true;
             }
@@ -265,7 +268,8 @@ impl LimitStore {
         if let Some(limit) = self.slot_of_overridden(self.table.at(at)) {
             self.overrides.entry(limit).or_default().insert(at.raw());
         }
-        let (table, hasher) = (&self.table, self.table.hasher());
+        let table = &self.table;
+        let hasher = self.table.hasher();
         let (before, own) = trie_path_hashes(hasher, table.at(at));
         self.by_path
             .insert(own, at, |at| trie_path_hashes(hasher, table.at(at)).1);
@@ -327,7 +331,7 @@ impl LimitStore {
             let has_limit = overridden.all(|name| {
                 self.table
                     .get(limit.zone, name)
-                    .is_some_and(|it| it.period_ms == limit.period_ms)
+                    .is_some_and(|known| known.period_ms == limit.period_ms)
             });
             ensure(has_limit, "an override has a limit")?;
             self.index_limit(at);
@@ -342,7 +346,7 @@ impl LimitStore {
         ensure(self.counts.matches_sums(zones), "zones count their limits")?;
         let is_found = |limit: &Limit| {
             self.find_same_group(limit)
-                .is_some_and(|it| it.name == limit.name)
+                .is_some_and(|known| known.name == limit.name)
         };
         let are_found = all().all(is_found) && self.by_path.len() == self.table.len();
         ensure(are_found, "a limit is found by its group")?;

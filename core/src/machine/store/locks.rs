@@ -24,7 +24,8 @@ tables!(Locks in locks: NamedTable<Lock> { Lock in table, HolderCounts in counts
 
 impl Locks {
     pub(crate) fn new(hasher: NameHasher) -> Self {
-        let (table, counts) = (NamedTable::new(hasher), Table::default());
+        let table = NamedTable::new(hasher);
+        let counts = Table::default();
         Self { table, counts }
     }
 
@@ -77,7 +78,8 @@ impl Locks {
     /// The key of a lock, with the mode of one of its holds or queue entries.
     pub(crate) fn to_lock_part(&self, at: Ref<Lock>, packed_mode: PackedMode) -> Part {
         let lock = self.table.at(at);
-        let (key, mode) = (Key::copied(&lock.key), self.mode_of(lock, packed_mode));
+        let key = Key::copied(&lock.key);
+        let mode = self.mode_of(lock, packed_mode);
         Part { key, mode }
     }
 

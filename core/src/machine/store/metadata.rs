@@ -107,7 +107,7 @@ impl Metadata {
             .device_index(which)
             .iter_from(self.seek_device(which, zone, from));
         all.map(|at| self.table.at(at))
-            .take_while(move |it| it.zone == zone)
+            .take_while(move |metadata| metadata.zone == zone)
     }
 
     /// The one of those with a prefix that a random number selects.
@@ -258,7 +258,10 @@ impl Metadata {
             self.bytes.matches_sums(sizes),
             "zones count what is written",
         )?;
-        let tainted = self.table.iter().filter_map(|(_, it)| it.tainted_prefix());
+        let tainted = self
+            .table
+            .iter()
+            .filter_map(|(_, metadata)| metadata.tainted_prefix());
         let indexed: usize = self.tainted_prefixes.values().map(BTreeMap::len).sum();
         ensure(tainted.count() == indexed, "a tainted prefix is found")?;
         ensure(

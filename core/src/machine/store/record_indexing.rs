@@ -35,13 +35,13 @@ macro_rules! named_by_text {
 }
 
 named_by_text! {
-    Lock it by [u8]: &it.key, order: Some(Ord::cmp);
-    LockMetadata it by [u8]: &it.key, order: Some(Ord::cmp);
-    User it by [u8]: &it.name, order: None;
-    Channel it by [u8]: it.key.as_bytes(), order: None;
-    Limit it by str: &it.name, order: Some(|a, b| Limit::name_sort_key(a).cmp(Limit::name_sort_key(b)));
-    WorkQueue it by str: &it.name, order: Some(Ord::cmp);
-    RoundRobinCursor it by str: &it.queue, order: None;
+    Lock record by [u8]: &record.key, order: Some(Ord::cmp);
+    LockMetadata record by [u8]: &record.key, order: Some(Ord::cmp);
+    User record by [u8]: &record.name, order: None;
+    Channel record by [u8]: record.key.as_bytes(), order: None;
+    Limit record by str: &record.name, order: Some(|a, b| Limit::name_sort_key(a).cmp(Limit::name_sort_key(b)));
+    WorkQueue record by str: &record.name, order: Some(Ord::cmp);
+    RoundRobinCursor record by str: &record.queue, order: None;
 }
 
 /// Records that have a number as their name while `found` is true, and that become `due`.
@@ -72,10 +72,10 @@ macro_rules! named_by_number {
 }
 
 named_by_number! {
-    Grant it by fence: Fence, found: true, due: it.deadline(), order: None;
-    Ticket it by id: TicketId, found: true, due: it.deadline, order: Some(Ord::cmp);
-    Item it by id: ItemId, found: true, due: it.until, order: None;
-    Session it by id: SessionId, found: it.ending.is_none(), due: it.deadline, order: Some(Ord::cmp);
+    Grant record by fence: Fence, found: true, due: record.deadline(), order: None;
+    Ticket record by id: TicketId, found: true, due: record.deadline, order: Some(Ord::cmp);
+    Item record by id: ItemId, found: true, due: record.until, order: None;
+    Session record by id: SessionId, found: record.ending.is_none(), due: record.deadline, order: Some(Ord::cmp);
 }
 
 impl NamedRecord for KeyedRequest {

@@ -403,7 +403,7 @@ pub(in crate::machine) enum DeferredTask {
     /// A session that has ended still has grants or tickets.
     Session(Ref<Session>),
     /// A limit has changed, and has claims that were not reviewed yet.
-    Review((ZoneId, u64)),
+    Review(ZoneId, u64),
     /// Taints have changed, and the zone has claims that were not reviewed yet.
     TaintReview(ZoneId),
     /// The zone has devices that were not shown to the claims for pools.

@@ -121,7 +121,7 @@ impl RequestOutcomes {
             let other = request
                 .booking
                 .as_deref()
-                .and_then(|it| self.bookings.insert(it.clone(), at));
+                .and_then(|booking| self.bookings.insert(booking.clone(), at));
             ensure(other.is_none(), "a booking has one request")?;
         }
         ensure(self.table.rebuild_index(), "a request is found by its key")

@@ -43,13 +43,14 @@ impl Sessions {
     /// The session of an owner in a zone that has this identifier.
     pub(crate) fn find_by_identifier(
         &self,
-        of: (ZoneId, u64),
+        zone: ZoneId,
+        owner: u64,
         identifier: &[u8],
     ) -> Option<Ref<Session>> {
-        let hash = self.table.hasher().hash(of.0, identifier);
+        let hash = self.table.hasher().hash(zone, identifier);
         self.identifiers.find(hash, |at| {
             let session = self.table.at(at);
-            (session.zone, session.owner) == of && *session.identifier == *identifier
+            (session.zone, session.owner) == (zone, owner) && *session.identifier == *identifier
         })
     }
 
@@ -142,7 +143,7 @@ impl Sessions {
     /// Checks indexes, timers and counts.
     pub(crate) fn audit(&self) -> AuditResult {
         for (at, session) in self.open_sessions() {
-            let found = self.find_by_identifier((session.zone, session.owner), &session.identifier);
+            let found = self.find_by_identifier(session.zone, session.owner, &session.identifier);
             let is_found = found == Some(at).filter(|_| !session.identifier.is_empty());
             ensure(is_found, "a session is found by what it calls itself")?;
         }

@@ -112,10 +112,12 @@ impl Tickets {
     /// Requests a sweep if the class of a ticket has a first claim that may have missed a device. One that
     /// follows an earlier claim has not: it gets the devices that the earlier one leaves.
     fn on_class_changed(&mut self, at: Ref<Ticket>, before: Option<ClassFront>) {
-        let Some(front) = self.class_front(at).filter(|it| Some(*it) != before) else {
+        let Some(front) = self.class_front(at).filter(|front| Some(*front) != before) else {
             return;
         };
-        if before.is_none_or(|it| it.is_blocked || front.is_blocked || front.turn < it.turn) {
+        if before.is_none_or(|earlier| {
+            earlier.is_blocked || front.is_blocked || front.turn < earlier.turn
+        }) {
             self.request_sweep_for(at);
         }
     }

@@ -13,11 +13,14 @@ use alloc::collections::BTreeSet;
 pub(in crate::machine) struct UnqueuedClaims(BTreeSet<(ZoneId, u64, TicketId)>);
 
 fn entries_of(ticket: &Ticket) -> impl Iterator<Item = (ZoneId, u64, TicketId)> {
-    let skipped = ticket.taints.iter().flat_map(|it| &it.skipped_locks);
+    let skipped = ticket
+        .taints
+        .iter()
+        .flat_map(|taints| &taints.skipped_locks);
     let requested = ticket
         .requested_locks()
         .into_iter()
-        .flat_map(|it| it.iter());
+        .flat_map(|requested| requested.iter());
     let parts = skipped.chain(requested);
     parts.map(|part| (ticket.zone, hash64(part.key.as_bytes()), ticket.id))
 }

@@ -21,14 +21,16 @@ tables!(Users in users: NamedTable<User> { User in table });
 
 impl Users {
     pub(crate) fn new(hasher: NameHasher) -> Self {
-        let (table, idle) = (NamedTable::new(hasher), Vec::new());
+        let table = NamedTable::new(hasher);
+        let idle = Vec::new();
         Self { table, idle }
     }
 
     /// The record of a user that is about to get locks or to wait. It is created if necessary.
     pub(crate) fn get_or_insert(&mut self, zone: ZoneId, name: &[u8]) -> Ref<User> {
         self.table.find(zone, name).unwrap_or_else(|| {
-            let (name, locks) = (name.into(), 0);
+            let name = name.into();
+            let locks = 0;
             self.table.insert(User { zone, name, locks })
         })
     }

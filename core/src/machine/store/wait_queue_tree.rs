@@ -80,7 +80,8 @@ pub(in crate::machine) fn nth(
     root: Option<EntryRef>,
     number: u32,
 ) -> Option<EntryRef> {
-    let (mut at, mut left) = (root?, number);
+    let mut at = root?;
+    let mut left = number;
     loop {
         let node = entries.at(at).node;
         let before = subtree_len(entries, node.before);
@@ -140,7 +141,8 @@ pub(in crate::machine) fn last_matching(
     root: Option<EntryRef>,
     is_before: impl Fn(&QueueEntry) -> bool,
 ) -> Option<EntryRef> {
-    let (mut next, mut found) = (root, None);
+    let mut next = root;
+    let mut found = None;
     while let Some(at) = next {
         let entry = entries.at(at);
         next = if is_before(entry) {
@@ -244,7 +246,8 @@ fn rotate_up(entries: &mut EntryTable, at: EntryRef) {
     let Some(above) = entries.at(at).node.parent else {
         return;
     };
-    let (side, node) = (side_of(entries, above, at), entries.at(above).node);
+    let side = side_of(entries, above, at);
+    let node = entries.at(above).node;
     let between = entries.at(at).node.child(side.opposite());
     match node.parent {
         Some(top) => {

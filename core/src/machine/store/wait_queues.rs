@@ -105,10 +105,11 @@ impl WaitQueues {
     /// The first claim after this turn that waits at a counter of the limit with this hash.
     pub(crate) fn next_waiter_at_limit(
         &self,
-        limit: (ZoneId, u64),
+        zone: ZoneId,
+        limit_id: u64,
         after: QueueKey,
     ) -> Option<(QueueKey, Ref<QueueEntry>)> {
-        self.at_limits.first_after(limit, after)
+        self.at_limits.first_after(zone, limit_id, after)
     }
 
     /// The queue entries of a claim, in the order of keys.
@@ -137,7 +138,8 @@ impl WaitQueues {
     /// Adds a claim to the queue of a lock. `next` is its entry for the next lock.
     pub(crate) fn insert(
         &mut self,
-        (ticket, claimed): (Ref<Ticket>, ClaimedLock),
+        ticket: Ref<Ticket>,
+        claimed: ClaimedLock,
         next: Option<Ref<QueueEntry>>,
         tickets: &Tickets,
         locks: &mut Locks,
@@ -174,19 +176,25 @@ impl WaitQueues {
     /// reserved.
     pub(crate) fn link_entry(&mut self, at: Ref<QueueEntry>, tickets: &Tickets, locks: &mut Locks) {
         let entry = self.entries.at(at);
-        let (queue, packed_mode, old) = (entry.queue, entry.packed_mode, entry.held_mode);
+        let queue = entry.queue;
+        let packed_mode = entry.packed_mode;
+        let old = entry.held_mode;
         let ticket = tickets.at(entry.ticket);
         if ticket.offered {
             locks.add_to_holder_counts(self.table.at(queue).lock, packed_mode, self);
         } else if ticket.requested_locks().is_some() {
             let key = &locks.at(self.table.at(queue).lock).key;
             if is_limit_counter(key) {
-                let limit = (ticket.zone, counter_limit_hash(key));
-                self.at_limits
-                    .insert(limit, ticket.queue_key_when_connected(), at);
+                self.at_limits.insert(
+                    ticket.zone,
+                    counter_limit_hash(key),
+                    ticket.queue_key_when_connected(),
+                    at,
+                );
             }
         }
-        let (queue, queue_key) = (self.table.at_mut(queue), ticket.queue_key());
+        let queue = self.table.at_mut(queue);
+        let queue_key = ticket.queue_key();
         let is_before = |entry: &QueueEntry| tickets.at(entry.ticket).queue_key() < queue_key;
         let root = wait_queue_tree::insert(&mut self.entries, queue.entries, at, is_before);
         queue.entries = Some(root);
@@ -205,11 +213,9 @@ impl WaitQueues {
         locks: &mut Locks,
     ) -> Ref<Lock> {
         let entry = self.entries.at(at);
-        let (queue, packed_mode, old) = (
-            self.table.at_mut(entry.queue),
-            entry.packed_mode,
-            entry.held_mode,
-        );
+        let queue = self.table.at_mut(entry.queue);
+        let packed_mode = entry.packed_mode;
+        let old = entry.held_mode;
         let Some(root) = queue.entries else {
             panic!("an entry is in its queue");
         };

@@ -227,7 +227,7 @@ fn its_start_is_unknown_while_a_job_keeps_its_device_idle() {
 fn it_needs_the_old_token_key_only_if_a_client_has_got_its_token() {
     let old_tokens = |world: &World| {
         let machine = &world.machine;
-        let mut count = OldTokenCount::new((machine.applied(), machine.stamp()));
+        let mut count = OldTokenCount::new(machine.applied(), machine.stamp());
         core::iter::repeat_with(|| count.resume(machine))
             .flatten()
             .next()

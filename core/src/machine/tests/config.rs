@@ -48,7 +48,7 @@ fn quota(name: &str, quota: Quota) -> Change {
 pub(super) fn apply_change(world: &mut World, change: Change) -> ConfigVersion {
     let expect = world.machine.shared_config().version();
     match world.execute(RetryIdentity::None, configure(expect, change)) {
-        Answer::Configured { mark } => mark,
+        Answer::Configured { config_version } => config_version,
         other => panic!("{other:?}"),
     }
 }
@@ -56,9 +56,9 @@ pub(super) fn apply_change(world: &mut World, change: Change) -> ConfigVersion {
 #[test]
 fn a_change_is_named_by_its_slot_and_names_its_author() {
     let mut world = world();
-    let mark = apply_change(&mut world, policy(2));
-    assert_eq!(mark, world.machine.shared_config().version());
-    assert_eq!(mark.change.get(), world.machine.applied().get());
+    let config_version = apply_change(&mut world, policy(2));
+    assert_eq!(config_version, world.machine.shared_config().version());
+    assert_eq!(config_version.change.get(), world.machine.applied().get());
     assert_eq!(world.machine.shared_config().policy().members_min, 2);
     let past = world.machine.shared_config().history().next().unwrap();
     // The authenticated user counts more than the name in the request.
@@ -97,7 +97,13 @@ fn of_two_in_one_entry_the_first_wins() {
         other => panic!("{other:?}"),
     });
     let moved = Answer::Refused(Refusal::ConfigMoved { now });
-    let expected = [Answer::Configured { mark: now }, moved.clone(), moved];
+    let expected = [
+        Answer::Configured {
+            config_version: now,
+        },
+        moved.clone(),
+        moved,
+    ];
     assert_eq!(answers.collect::<Vec<_>>(), expected);
     assert_eq!(world.machine.shared_config().policy().members_min, 1);
 }
@@ -149,7 +155,12 @@ fn a_change_that_comes_late_is_not_made() {
         ..Validity::ALWAYS
     };
     let again = world.execute_with_validity(late, RetryIdentity::None, configure(seen, policy(2)));
-    assert_eq!(again, Answer::Configured { mark: first });
+    assert_eq!(
+        again,
+        Answer::Configured {
+            config_version: first
+        }
+    );
     let next = world.execute_with_validity(late, RetryIdentity::None, configure(first, policy(1)));
     assert_eq!(next, Answer::Refused(Refusal::Outdated));
     assert_eq!(world.machine.shared_config().version(), first);
@@ -188,8 +199,8 @@ fn a_change_needs_no_room_among_the_locks() {
     world.machine = Machine::with_limits(limits).with_genesis(genesis());
     let seen = world.machine.shared_config().version();
     let key = RetryIdentity::Key(RequestId::new(7));
-    let mark = match world.execute(key, configure(seen, policy(2))) {
-        Answer::Configured { mark } => mark,
+    let config_version = match world.execute(key, configure(seen, policy(2))) {
+        Answer::Configured { config_version } => config_version,
         other => panic!("{other:?}"),
     };
     let gone = RetryIdentity::Session {
@@ -198,7 +209,7 @@ fn a_change_needs_no_room_among_the_locks() {
         done_through: RequestSeq::new(0),
     };
     let again = world.execute(gone, configure(seen, policy(2)));
-    assert_eq!(again, Answer::Configured { mark });
+    assert_eq!(again, Answer::Configured { config_version });
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The positions that claims for pools are shown.
 
 use super::device_dispatch::{NONE, changed};
-use super::taints::taint;
+use super::taints::taint_prefix;
 use super::*;
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -71,16 +71,13 @@ fn a_claim_for_any_by_name_has_a_position_of_its_own_among_claims_for_pools() {
 
 #[test]
 fn paused_claims_of_several_users_keep_their_positions() {
-    const DEVICES: usize = 400;
-    let (mut world, _) = lab(DEVICES);
+    let (mut world, _) = lab(400);
     let tickets = Vec::from_iter((0..).zip(["ann", "amy", "abe"]).map(|(seed, user)| {
         world.principal = user;
         let claim = world.search_and_claim("kind=phone", 1, seed);
         world.queued(NONE, claim).0
     }));
-    for number in 0..DEVICES {
-        world.finish(taint(path(&format!("d/{number:05}")), "broken"));
-    }
+    world.finish(taint_prefix("d/", "freeze=audit"));
     let positions = tickets.iter().map(|ticket| position_of(&world, *ticket));
     assert_eq!(Vec::from_iter(positions), [1, 2, 3]);
 }

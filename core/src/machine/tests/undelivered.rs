@@ -132,8 +132,10 @@ fn a_static_grant_whose_session_ended_before_the_report_ends_after_a_while() {
 
 impl World {
     fn grants(&self, session: SessionId) -> Vec<Fence> {
-        let (of, now) = ((ZoneId::new(0), session), self.machine.stamp());
-        let grants = self.machine.session_grant_views(of, Fence::default(), now);
+        let now = self.machine.stamp();
+        let grants =
+            self.machine
+                .session_grant_views(ZoneId::new(0), session, Fence::default(), now);
         grants.map(|grant| grant.fence).collect()
     }
 }

@@ -39,9 +39,9 @@ fn witness() -> Machine {
 type Choice = (u8, u8, u8);
 
 fn operation((kind, a, b): Choice, shared: &SharedConfig) -> Operation {
-    let mark = shared.version().change.get();
+    let config_version = shared.version().change.get();
     // The present configuration, an earlier one, or one that never existed.
-    let expect = ChangeId::new(mark.saturating_sub(u64::from(b % 3)));
+    let expect = ChangeId::new(config_version.saturating_sub(u64::from(b % 3)));
     let change = match a % 4 {
         0 => Change::Policy(Policy {
             members_min: a / 4 % 5,

@@ -132,7 +132,7 @@ impl World {
 
     fn items(&self) -> Vec<ItemView> {
         let from = core::ops::Bound::Unbounded;
-        let all = self.machine.items_from((ZoneId::new(0), "q"), from);
+        let all = self.machine.items_from(ZoneId::new(0), "q", from);
         let view = |item| self.machine.item_view(item, self.machine.stamp());
         all.map(view).collect()
     }

@@ -158,7 +158,7 @@ impl Workload {
         }
     }
 
-    fn client(&self, (which, number): (u8, u8)) -> RetryIdentity {
+    fn client(&self, which: u8, number: u8) -> RetryIdentity {
         match which % 3 {
             0 => RetryIdentity::None,
             1 => key(u128::from(number % 12)),
@@ -306,7 +306,7 @@ impl Workload {
         }
         let few = (120..150).contains(&kind);
         let few = few.then(|| self.scarce_permits_operation(b, c));
-        let client = self.client((kind >> 4, b ^ c.rotate_left(3)));
+        let client = self.client(kind >> 4, b ^ c.rotate_left(3));
         let client = few.as_ref().map_or(client, |_| RetryIdentity::None);
         self.seq += 2;
         let operation = few

@@ -61,7 +61,7 @@ impl Machine {
         }
         usize::try_from(count)
             .ok()
-            .filter(|it| *it <= ENTRIES_READ_MAX)
+            .filter(|count| *count <= ENTRIES_READ_MAX)
     }
 
     /// Gives each booking in turn those of this one's locks that are free first.
@@ -73,15 +73,15 @@ impl Machine {
             let lock = self.locks.at(claimed.lock);
             if self
                 .keeper_of(claimed.lock)
-                .is_some_and(|it| !it.is_detached())
+                .is_some_and(|keeper| !keeper.is_detached())
             {
                 return None; // a job keeps it for an unknown time
             }
             free_in.push(self.ms_until_free(lock, now)?);
             let waiters = self
                 .waiters_of_lock(lock)
-                .take_while(|(it, _)| it.queue_key() <= ticket.queue_key());
-            for (booking, entry) in waiters.filter(|(it, _)| it.is_detached()) {
+                .take_while(|(waiter, _)| waiter.queue_key() <= ticket.queue_key());
+            for (booking, entry) in waiters.filter(|(waiter, _)| waiter.is_detached()) {
                 if entry.packed_mode != PackedMode::EXCLUSIVE {
                     return None;
                 }
@@ -93,7 +93,7 @@ impl Machine {
         }
         let mut start = NEVER;
         for (booking, mut locks) in bookings.into_values() {
-            locks.sort_by_key(|it| free_in.get(*it));
+            locks.sort_by_key(|lock| free_in.get(*lock));
             locks.truncate(booking.wanted_count());
             start = *free_in.get(*locks.last()?)?;
             for index in locks {

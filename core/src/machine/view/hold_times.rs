@@ -24,7 +24,8 @@ impl Machine {
     pub(in crate::machine) fn record_hold_time(&mut self, at: Ref<Grant>, kind: LockEventKind) {
         if kind.is_grant_end() {
             let grant = self.grants.at(at);
-            let (zone, held) = (grant.zone, self.stamp.since(grant.since));
+            let zone = grant.zone;
+            let held = self.stamp.since(grant.since);
             self.ended_grants.push(EndedGrant { zone, kind, held });
         }
     }

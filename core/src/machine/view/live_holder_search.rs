@@ -36,8 +36,8 @@ pub struct HeldBy {
 impl HeldBy {
     /// Whether a holder meets the conditions.
     pub fn matches(&self, owner: &[u8], user: &[u8]) -> bool {
-        self.owner.iter().all(|it| it.as_bytes() == owner)
-            && self.user.iter().all(|it| it.as_bytes() == user)
+        self.owner.iter().all(|wanted| wanted.as_bytes() == owner)
+            && self.user.iter().all(|wanted| wanted.as_bytes() == user)
     }
 }
 
@@ -55,13 +55,14 @@ impl Machine {
         let Some(at) = self.locks.find(zone, key) else {
             return Poll::Ready(false);
         };
-        let is_wanted = |it: &Grant| {
-            self.is_live_holder(it) && wanted.matches(it.owner_name(), self.user_name(it.user))
+        let is_wanted = |grant: &Grant| {
+            self.is_live_holder(grant)
+                && wanted.matches(grant.owner_name(), self.user_name(grant.user))
         };
         if self.grants.get(zone, last).is_some_and(is_wanted) {
             return Poll::Ready(true);
         }
-        for (grant, _) in self.grants.holders_after((at, self.locks.at(at)), *last) {
+        for (grant, _) in self.grants.holders_after(at, self.locks.at(at), *last) {
             *last = grant.fence;
             if is_wanted(grant) {
                 return Poll::Ready(true);
@@ -79,7 +80,8 @@ impl Machine {
     /// Passes the expired holders that the view of a lock would have to skip.
     pub(crate) fn skip_expired_holders(
         &self,
-        (zone, key): (ZoneId, &[u8]),
+        zone: ZoneId,
+        key: &[u8],
         searches: &mut HolderSearches,
         budget: &mut ReadBudget,
     ) -> Poll<()> {
@@ -88,11 +90,14 @@ impl Machine {
         };
         // If the last holder was removed, the search begins anew.
         let search = searches.0.remove(key);
-        let search = search.filter(|it| self.grants.find(zone, &it.last).is_some());
+        let search = search.filter(|search| self.grants.find(zone, &search.last).is_some());
         let mut has_skipped = search.is_some();
-        let (mut search, mut result) = (search.unwrap_or_default(), Poll::Ready(()));
-        let lock = (at, self.locks.at(at));
-        for (grant, _) in self.grants.holders_after(lock, search.last) {
+        let mut search = search.unwrap_or_default();
+        let mut result = Poll::Ready(());
+        for (grant, _) in self
+            .grants
+            .holders_after(at, self.locks.at(at), search.last)
+        {
             if search.live.len() >= HOLDERS_SHOWN_MAX || result.is_pending() {
                 break;
             }
@@ -113,18 +118,19 @@ impl Machine {
     /// The holders of a lock that have not expired, in the order of their fences.
     pub(in crate::machine) fn live_holders<'a>(
         &'a self,
-        (at, lock): (Ref<Lock>, &'a Lock),
+        at: Ref<Lock>,
+        lock: &'a Lock,
         searches: &'a HolderSearches,
     ) -> impl Iterator<Item = (&'a Grant, &'a Hold)> {
         let search = searches.0.get(&*lock.key);
-        let last = search.map(|it| it.last).unwrap_or_default();
-        let known = search.into_iter().flat_map(|it| &it.live);
+        let last = search.map(|search| search.last).unwrap_or_default();
+        let known = search.into_iter().flat_map(|search| &search.live);
         let known = known.filter_map(move |fence| {
             let grant = self.grants.get(lock.zone, fence)?;
             let mut holds = self.grants.holds_of(grant).map(|(_, hold)| hold);
             Some((grant, holds.find(|hold| hold.lock == at)?))
         });
-        let later = self.grants.holders_after((at, lock), last);
+        let later = self.grants.holders_after(at, lock, last);
         let all = known.chain(later.filter(move |(grant, _)| grant.fence > last));
         all.filter(|(grant, _)| self.is_live_holder(grant))
     }

@@ -177,7 +177,7 @@ impl ZoneEventLogs {
 
     pub(in crate::machine) fn remove_zone(&mut self, zone: ZoneId) {
         // The count of visits must not fall.
-        self.recorded += self.by_zone.remove(&zone).map_or(0, |it| it.visits.get());
+        self.recorded += self.by_zone.remove(&zone).map_or(0, |log| log.visits.get());
     }
 
     /// Limits a zone to its share of the room. That is at least two pages, so that not everything
@@ -217,7 +217,8 @@ impl ZoneEventLog {
             .filter(|head| head.kind == LockEventKind::Granted && self.event_lock_key(head) == key);
         let mut granted = granted.map(|head| head.stamp).take(PACE_GRANTS);
         let newest = granted.next()?;
-        let (mut count, mut oldest) = (0, newest);
+        let mut count = 0;
+        let mut oldest = newest;
         for stamp in granted {
             (count, oldest) = (count + 1, stamp);
         }
@@ -528,15 +529,17 @@ impl Machine {
     ) -> impl Iterator<Item = (&'a [u8], Mode)> {
         let indirect = ticket
             .requested_locks()
-            .filter(|it| it.indirect().is_some());
-        let named = indirect.into_iter().flat_map(|it| it.iter());
+            .filter(|requested| requested.indirect().is_some());
+        let named = indirect.into_iter().flat_map(|requested| requested.iter());
         let claimed = self.claimed_locks(ticket);
-        let claimed = claimed.filter(move |it| indirect.is_none() && which(it.lock));
-        let claimed = claimed.map(|it| {
-            let lock = self.locks.at(it.lock);
-            (&*lock.key, self.locks.mode_of(lock, it.packed_mode))
+        let claimed = claimed.filter(move |claimed| indirect.is_none() && which(claimed.lock));
+        let claimed = claimed.map(|claimed| {
+            let lock = self.locks.at(claimed.lock);
+            (&*lock.key, self.locks.mode_of(lock, claimed.packed_mode))
         });
-        named.map(|it| (it.key.as_bytes(), it.mode)).chain(claimed)
+        named
+            .map(|part| (part.key.as_bytes(), part.mode))
+            .chain(claimed)
     }
 
     fn append_to_zone_event_log(
@@ -545,7 +548,8 @@ impl Machine {
         append: impl FnOnce(&Self, &mut EventWriter<'_>),
     ) {
         let mut histories = core::mem::take(&mut self.event_logs);
-        let (forgotten, zones) = (histories.since, histories.by_zone.len());
+        let forgotten = histories.since;
+        let zones = histories.by_zone.len();
         // This is the final size, plus one claim. Growing in the middle of an entry would take
         // milliseconds.
         let capacity = self.limits.history / (zones + 1) + CLAIM_KEYS_MAX;
@@ -589,7 +593,7 @@ impl Machine {
     /// Whether a zone has events after a position, or may have had.
     pub(crate) fn has_lock_events_after(&self, zone: ZoneId, moment: EventId) -> bool {
         let history = self.zone_event_log(zone);
-        let last = history.map(|it| it.headers.back().map_or(it.last_evicted, |head| head.id));
+        let last = history.map(|log| log.headers.back().map_or(log.last_evicted, |head| head.id));
         last.unwrap_or(self.event_logs.since) > moment
     }
 

@@ -26,9 +26,9 @@ pub struct OldTokenCount {
 
 impl OldTokenCount {
     /// Begins to count.
-    pub const fn new(than: (Slot, ClusterTime)) -> Self {
+    pub const fn new(slot: Slot, stamp: ClusterTime) -> Self {
         Self {
-            cutoff: than,
+            cutoff: (slot, stamp),
             next: 0,
             count: 0,
             examples: Vec::new(),
@@ -47,10 +47,11 @@ impl OldTokenCount {
         self.next = slots.end;
         let first_newer = machine.session_id_for_position(LogPosition::first_after(slot));
         let sessions = machine.sessions.iter_slot_range(slots.clone());
-        let sessions =
-            sessions.filter(|(at, it)| it.id < first_newer && machine.is_session_alive(*at));
+        let sessions = sessions
+            .filter(|(at, session)| session.id < first_newer && machine.is_session_alive(*at));
         let grants = machine.grants.iter_slot_range(slots);
-        let grants = grants.filter(|(_, it)| it.since <= stamp && machine.is_grant_alive(it));
+        let grants =
+            grants.filter(|(_, grant)| grant.since <= stamp && machine.is_grant_alive(grant));
         self.count += sessions.count();
         for (_, grant) in grants {
             if grant

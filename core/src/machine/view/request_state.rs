@@ -28,7 +28,9 @@ impl Machine {
             Some(RequestOutcome::Waiting(at)) => {
                 let ticket = self.tickets.at(*at);
                 // If the key is forgotten before the retry, only a claim for a pool finds the other locks.
-                let count = ticket.pool_class().map_or(usize::MAX, |it| it.count.into());
+                let count = ticket
+                    .pool_class()
+                    .map_or(usize::MAX, |class| class.count.into());
                 RequestState::Live(
                     self.requested_lock_keys(ticket)
                         .take(count)
@@ -61,8 +63,10 @@ impl Machine {
             RetryIdentity::Key(id) => self.remembered_outcome(zone, id),
             RetryIdentity::Session { id, seq, .. } => {
                 let answers = &self.sessions.at(self.find_live_session(zone, id)?).answers;
-                let index = answers.binary_search_by_key(&seq, |it| it.seq).ok()?;
-                answers.get(index).map(|it| &it.outcome)
+                let index = answers
+                    .binary_search_by_key(&seq, |answer| answer.seq)
+                    .ok()?;
+                answers.get(index).map(|answer| &answer.outcome)
             }
         }
     }

@@ -108,13 +108,12 @@ impl Machine {
     /// The grants of a session after the one with the fence `last`. If it has no such grant, all.
     fn session_grants_after(
         &self,
-        (zone, id): (ZoneId, SessionId),
+        zone: ZoneId,
+        id: SessionId,
         last: Fence,
     ) -> impl Iterator<Item = Ref<Grant>> {
-        let (session, last) = (
-            self.find_live_session(zone, id),
-            self.grants.find(zone, &last),
-        );
+        let session = self.find_live_session(zone, id);
+        let last = self.grants.find(zone, &last);
         let last = last.filter(|at| self.grants.at(*at).session() == session);
         let session = session.map(|at| self.sessions.at(at)).into_iter();
         session.flat_map(move |of| self.grants.in_session_after(of, last))
@@ -123,10 +122,11 @@ impl Machine {
     /// The fences and keys of those grants.
     pub(crate) fn session_held_locks_after(
         &self,
-        session: (ZoneId, SessionId),
+        zone: ZoneId,
+        session: SessionId,
         last: Fence,
     ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
-        let grants = self.session_grants_after(session, last);
+        let grants = self.session_grants_after(zone, session, last);
         let grants = grants.map(|at| self.grants.at(at));
         grants.map(|grant| (grant.fence, self.visible_grant_lock_keys(grant)))
     }
@@ -135,7 +135,8 @@ impl Machine {
     /// oldest. If it has no such grant, from the newest.
     pub(crate) fn session_held_locks_descending(
         &self,
-        (zone, id): (ZoneId, SessionId),
+        zone: ZoneId,
+        id: SessionId,
         first: Option<Fence>,
     ) -> impl Iterator<Item = (Fence, impl Iterator<Item = &[u8]>)> {
         let session = self.find_live_session(zone, id);
@@ -148,7 +149,7 @@ impl Machine {
 
     /// A number that changes when a session gets a grant that may be older than its others. A restored
     /// machine counts anew.
-    pub(crate) fn late_attached_grant_count(&self, (zone, id): (ZoneId, SessionId)) -> u64 {
+    pub(crate) fn late_attached_grant_count(&self, zone: ZoneId, id: SessionId) -> u64 {
         let session = self.sessions.get(zone, &id);
         session.map_or(0, |session| session.late_joins)
     }
@@ -156,7 +157,8 @@ impl Machine {
     /// The keys that the waiting claims of a session named.
     pub(crate) fn session_requested_locks(
         &self,
-        (zone, id): (ZoneId, SessionId),
+        zone: ZoneId,
+        id: SessionId,
     ) -> impl Iterator<Item = &[u8]> {
         let session = self
             .find_live_session(zone, id)
@@ -209,12 +211,13 @@ impl Machine {
     /// them. The remaining time is counted from `now`.
     pub(crate) fn session_grant_views(
         &self,
-        (zone, id): (ZoneId, SessionId),
+        zone: ZoneId,
+        id: SessionId,
         after: Fence,
         now: ClusterTime,
     ) -> impl Iterator<Item = answer::Grant> {
         let alive = self
-            .session_grants_after((zone, id), after)
+            .session_grants_after(zone, id, after)
             .filter(move |at| {
                 let grant = self.grants.at(*at);
                 grant.fence > after && self.is_grant_alive(grant)

@@ -101,10 +101,10 @@ impl Machine {
         let wait_end = ticket
             .presence
             .as_ref()
-            .map_or(ticket.deadline, |it| it.until);
+            .map_or(ticket.deadline, |presence| presence.until);
         let kept = self
             .claimed_locks(ticket)
-            .filter_map(|it| Some((it.lock, self.keeper_of(it.lock)?)));
+            .filter_map(|claimed| Some((claimed.lock, self.keeper_of(claimed.lock)?)));
         let (own, others): (Vec<_>, Vec<_>) = kept.partition(|(_, keeper)| keeper.id == id);
         Some(BlockedView {
             claim: self.waiting_view(zone, id, now)?,
@@ -119,7 +119,7 @@ impl Machine {
             owner: Bytes::copy_from_slice(ticket.owner_name()),
             is_detached: ticket.is_detached(),
             trust_rule: ticket.trust_rule(),
-            labels: ticket.pool_class().map(|it| it.pool.to_string()),
+            labels: ticket.pool_class().map(|class| class.pool.to_string()),
             lifetime_ms: ticket.lifetime_ms(),
             wait_remaining_ms: millis_rounded_down(wait_end.since(now)),
             earliest_start_ms: self.booking_start_ms(ticket, now),
@@ -139,7 +139,7 @@ impl Machine {
 
     /// The claim for a pool that keeps a free device until it has enough.
     pub(super) fn keeper_of(&self, at: Ref<Lock>) -> Option<&Ticket> {
-        let lock = Some(self.locks.at(at)).filter(|it| it.holders.is_none())?;
+        let lock = Some(self.locks.at(at)).filter(|lock| lock.holders.is_none())?;
         let (first, _) = self.waiters_of_lock(lock).next()?;
         (!first.offered && self.pool_claim_as_blocker(at).is_some()).then_some(first)
     }

@@ -139,7 +139,8 @@ impl Machine {
     /// finds. Returns its result, and the channels that it passed by the rules of the second level.
     pub(in crate::machine) fn run_channel_search<T>(
         &mut self,
-        (zone, own): (ZoneId, &Key),
+        zone: ZoneId,
+        own: &Key,
         decide: impl FnOnce(&Self, &mut ChannelSearch) -> T,
     ) -> (T, usize) {
         let mut search = ChannelSearch::default();
@@ -152,15 +153,16 @@ impl Machine {
                 search.steps += 1;
             }
         }
-        let (result, passed) = (decide(self, &mut search), search.skipped);
+        let result = decide(self, &mut search);
+        let passed = search.skipped;
         self.searches.steps.spend(zone, search.steps);
-        self.cache_search_findings((zone, own), search);
+        self.cache_search_findings(zone, own, search);
         (result, passed)
     }
 
-    fn cache_search_findings(&mut self, (zone, workers): (ZoneId, &Key), search: ChannelSearch) {
+    fn cache_search_findings(&mut self, zone: ZoneId, workers: &Key, search: ChannelSearch) {
         let findings = search.findings.iter();
-        let rejections = findings.filter(|it| matches!(it, SearchFinding::Rejected(_)));
+        let rejections = findings.filter(|finding| matches!(finding, SearchFinding::Rejected(_)));
         // Without steps left, the next search must not need the same ones again.
         let needed = if search.has_steps_left() {
             REJECTIONS_REMEMBERED
@@ -194,7 +196,8 @@ impl Machine {
         let Some(item) = self.items.pop_from_group(group).map(|at| self.items.at(at)) else {
             return;
         };
-        let (zone, channel) = (item.zone, item.channel.clone());
+        let zone = item.zone;
+        let channel = item.channel.clone();
         for lock in self.find_workers_or_park_channel(zone, channel.as_bytes()) {
             if let Some(queue) = self.locks.at(lock).queue {
                 self.postpone_queue(zone, queue);
@@ -232,12 +235,12 @@ impl Machine {
     /// Completes the verdicts on the channel of a next item.
     pub(super) fn complete_worker_verdicts(&mut self, at: Ref<Item>) {
         let item = self.items.at(at);
-        let (zone, channel, known) = (item.zone, &item.channel, &item.marks.verdicts);
+        let zone = item.zone;
+        let channel = &item.channel;
+        let known = &item.marks.verdicts;
         let accepts =
             |take: &WorkerRequest| self.worker_accepts_channel(zone, take, channel.as_bytes());
-        let verdicts = self
-            .items
-            .completed_verdicts((zone, channel), known, accepts);
+        let verdicts = self.items.completed_verdicts(zone, channel, known, accepts);
         if verdicts != *known {
             self.items
                 .update_search_marks(at, |marks| marks.verdicts = verdicts);
@@ -253,15 +256,16 @@ impl Machine {
     /// The channel that a worker gets, with the counters of its limits.
     pub(in crate::machine) fn find_next_channel(
         &self,
-        (zone, workers): (ZoneId, &Key),
+        zone: ZoneId,
+        workers: &Key,
         queue_key: QueueKey,
         search: &mut ChannelSearch,
     ) -> Result<Option<ResolvedLocks>, SearchUnfinished> {
         if !self.has_search_cache() {
-            return Ok(self.find_channel_linearly((zone, workers), queue_key, &mut search.skipped));
+            return Ok(self.find_channel_linearly(zone, workers, queue_key, &mut search.skipped));
         }
         let queue = self.items.queue(zone, workers.queue());
-        let Some(queue) = queue.filter(|it| it.ready_channel_count() > 0) else {
+        let Some(queue) = queue.filter(|queue| queue.ready_channel_count() > 0) else {
             return Ok(None);
         };
         let kind = self.items.find_worker_kind(zone, workers);
@@ -269,8 +273,9 @@ impl Machine {
         let Some(take) = known.or_else(|| WorkerRequest::from_key(workers).map(Cow::Owned)) else {
             return Ok(None);
         };
-        let (order, kind) = (take.order, kind.map(|kind| kind.id));
-        let (walk, choices) = self.plan_channel_walk((zone, workers), order);
+        let order = take.order;
+        let kind = kind.map(|kind| kind.id);
+        let (walk, choices) = self.plan_channel_walk(zone, workers, order);
         let walk = ChannelWalk { kind, ..walk };
         let free = match search.scanned.take() {
             Some(free) => free,
@@ -289,7 +294,8 @@ impl Machine {
     /// How workers go through the ready channels, and among how many free ones they choose.
     pub(super) fn plan_channel_walk(
         &self,
-        (zone, workers): (ZoneId, &Key),
+        zone: ZoneId,
+        workers: &Key,
         order: ChannelOrder,
     ) -> (ChannelWalk, usize) {
         // It does not depend on the time, so that a search has the same result in a later entry.
@@ -336,7 +342,7 @@ impl Machine {
             if !self.worker_accepts_channel(zone, take, channel.as_bytes()) {
                 let known = self
                     .items
-                    .kinds_without_verdict((zone, channel), &marks.verdicts);
+                    .kinds_without_verdict(zone, channel, &marks.verdicts);
                 let new = walk
                     .kind
                     .map_or(self.workers.distinct_request_count_in(zone), |_| 0);
@@ -344,11 +350,11 @@ impl Machine {
                 search.record_finding(SearchFinding::Rejected(at), steps)?;
                 continue;
             }
-            match self.channel_locks_or_blocker((zone, channel), queue_key) {
+            match self.channel_locks_or_blocker(zone, channel, queue_key) {
                 Ok(parts)
                     if self
                         .reviews
-                        .is_any_counter_under_review((zone, queue_key), &parts) =>
+                        .is_any_counter_under_review(zone, queue_key, &parts) =>
                 {
                     return Err(SearchUnfinished);
                 }
@@ -400,15 +406,17 @@ impl Machine {
     /// The locks that a worker gets with a channel, or one that blocks it.
     pub(super) fn channel_locks_or_blocker(
         &self,
-        (zone, channel): (ZoneId, &Key),
+        zone: ZoneId,
+        channel: &Key,
         queue_key: QueueKey,
     ) -> Result<Vec<Part>, Key> {
         let mut parts = self.counters_of_channel(zone, channel.as_bytes())?;
-        let (key, mode) = (channel.clone(), Mode::Exclusive);
+        let key = channel.clone();
+        let mode = Mode::Exclusive;
         parts.push(Part { key, mode });
         let blocked = parts
             .iter()
-            .find(|it| !self.can_take_part_now(zone, queue_key, it));
+            .find(|part| !self.can_take_part_now(zone, queue_key, part));
         match blocked {
             Some(part) => Err(part.key.clone()),
             None => Ok(parts),

@@ -37,9 +37,9 @@ pub(crate) struct ChannelScan {
 
 impl ChannelScan {
     /// `None` if workers cannot have this key.
-    fn new(machine: &Machine, (zone, workers): (ZoneId, &Key)) -> Option<Self> {
+    fn new(machine: &Machine, zone: ZoneId, workers: &Key) -> Option<Self> {
         let take = WorkerRequest::from_key(workers)?;
-        let (walk, choices) = machine.plan_channel_walk((zone, workers), take.order);
+        let (walk, choices) = machine.plan_channel_walk(zone, workers, take.order);
         Some(Self {
             request: take,
             walk,
@@ -53,7 +53,8 @@ impl ChannelScan {
     fn resume(
         &mut self,
         machine: &Machine,
-        (zone, workers): (ZoneId, &Key),
+        zone: ZoneId,
+        workers: &Key,
         queue_key: QueueKey,
         budget: &mut ReadBudget,
     ) -> Poll<Vec<FreeChannel>> {
@@ -63,13 +64,13 @@ impl ChannelScan {
                 .selector
                 .as_ref()
                 .map_or(0, Selector::term_count);
-        for item in machine.items_from((zone, workers.queue()), self.from) {
+        for item in machine.items_from(zone, workers.queue(), self.from) {
             let channel = &item.channel;
             budget.charge_byte_scans(channel.as_bytes(), passes);
             if let Some(position) = machine.items.position_in_walk(self.walk, item)
                 && self.is_among_best_positions(position)
                 && machine.worker_accepts_channel(zone, &self.request, channel.as_bytes())
-                && let Ok(parts) = machine.channel_locks_or_blocker((zone, channel), queue_key)
+                && let Ok(parts) = machine.channel_locks_or_blocker(zone, channel, queue_key)
             {
                 budget.charge_byte_scans(channel.as_bytes(), CHANNEL_PASSES * parts.len());
                 self.free.insert(position, (channel.clone(), parts));
@@ -100,12 +101,11 @@ impl Machine {
             return Poll::Ready(self.dry_run(command));
         };
         let requested = acquire.requested_locks();
-        let workers = (command.zone, &requested.last().key);
         let Some(begun) = scan else {
             let outcome = self.dry_run(command);
             if outcome == DryRun::Fail(Refusal::Outdated) {
                 budget.charge(SEARCH_STEPS_MAX * CHANNEL_PASSES);
-                *scan = ChannelScan::new(self, workers);
+                *scan = ChannelScan::new(self, command.zone, &requested.last().key);
             }
             return if scan.is_some() {
                 Poll::Pending
@@ -115,10 +115,14 @@ impl Machine {
         };
         let ticket = LogPosition::first_after(self.applied).ticket_id();
         let queue_key = QueueKey::for_claim(self.stamp, acquire.priority, ticket);
-        let search = ChannelSearch::from_scan_results(ready!(
-            begun.resume(self, workers, queue_key, budget)
-        ));
-        let outcome = self.dry_run_indirect_claim((command, acquire), queue_key, search);
+        let search = ChannelSearch::from_scan_results(ready!(begun.resume(
+            self,
+            command.zone,
+            &requested.last().key,
+            queue_key,
+            budget
+        )));
+        let outcome = self.dry_run_indirect_claim(command, acquire, queue_key, search);
         Poll::Ready(outcome.unwrap_or_else(DryRun::Fail))
     }
 }

@@ -21,20 +21,21 @@ impl Machine {
     /// The channel that a worker gets, with the counters of its limits. `passed` counts the work.
     pub(super) fn find_channel_linearly(
         &self,
-        (zone, workers): (ZoneId, &Key),
+        zone: ZoneId,
+        workers: &Key,
         queue_key: QueueKey,
         passed: &mut usize,
     ) -> Option<ResolvedLocks> {
         let queue = self.items.queue(zone, workers.queue());
-        let (queue, take) = (
-            queue.filter(|it| it.ready_channel_count() > 0)?,
-            WorkerRequest::from_key(workers)?,
-        );
+        let queue = queue.filter(|queue| queue.ready_channel_count() > 0)?;
+        let take = WorkerRequest::from_key(workers)?;
         let fence = self.zones.get(&zone).map_or(0, |zone| zone.fence.get());
         let random = hash64_seeded(fence, &self.stamp.as_nanos().to_le_bytes());
         let takes_turns = take.order == ChannelOrder::RoundRobin;
         let next = takes_turns.then(|| self.items.round_robin_cursor(zone, workers));
-        let (order, first, kind) = (take.order, next.unwrap_or(random), None);
+        let order = take.order;
+        let first = next.unwrap_or(random);
+        let kind = None;
         let ready = self.items.walk_ready_channels(
             queue,
             &[],
@@ -56,7 +57,7 @@ impl Machine {
             first.sort_by_cached_key(|channel| hash64_seeded(random, channel.as_bytes()));
         }
         for channel in first.into_iter().chain(ready) {
-            match self.channel_locks_or_blocker((zone, channel), queue_key) {
+            match self.channel_locks_or_blocker(zone, channel, queue_key) {
                 Ok(parts) => {
                     let turn = takes_turns.then(|| RoundRobinTurn {
                         workers: workers.clone(),
@@ -75,7 +76,8 @@ impl Machine {
     /// entry's budget lets it be found.
     pub(super) fn find_earlier_worker_linearly(
         &mut self,
-        (zone, turn): (ZoneId, QueueKey),
+        zone: ZoneId,
+        turn: QueueKey,
         parts: &[Part],
     ) -> Option<Ref<Lock>> {
         let keys = parts.iter().map(|part| part.key.as_bytes());
@@ -88,8 +90,9 @@ impl Machine {
                 .first_waiter_queue_key(lock)
                 .filter(|front| *front < turn);
             let front = front.filter(|_| self.budget.has_channel_steps_left())?;
-            let (key, mut passed) = (Key::copied(&self.locks.at(lock).key), 0);
-            let channel = self.find_channel_linearly((zone, &key), front, &mut passed);
+            let key = Key::copied(&self.locks.at(lock).key);
+            let mut passed = 0;
+            let channel = self.find_channel_linearly(zone, &key, front, &mut passed);
             self.budget.spend_channel_steps(passed);
             if channel.is_some() {
                 return Some(lock);

@@ -67,7 +67,9 @@ pub(in crate::machine) struct SearchBudget {
 impl SearchBudget {
     /// Whether a claim for limits that came before `turn` depends on an unfinished search.
     pub(super) fn has_postponed_claim_before(&self, zone: ZoneId, turn: QueueKey) -> bool {
-        self.first_claims.get(&zone).is_some_and(|it| *it < turn)
+        self.first_claims
+            .get(&zone)
+            .is_some_and(|first| *first < turn)
     }
 
     /// Whether a waiting claim of the zone depends on an unfinished search.
@@ -124,7 +126,10 @@ impl Machine {
             let until = self.stamp.plus(WAIT_EXTENSION);
             self.tickets.update(at, |ticket| {
                 ticket.deadline = until;
-                ticket.presence.iter_mut().for_each(|it| it.until = until);
+                ticket
+                    .presence
+                    .iter_mut()
+                    .for_each(|presence| presence.until = until);
             });
         }
         is_undecided

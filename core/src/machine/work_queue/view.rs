@@ -45,7 +45,7 @@ impl ItemView {
     /// The size of its texts and data.
     pub(crate) fn text_bytes(&self) -> usize {
         let failure = self.last_failure.as_ref();
-        let failure = failure.map_or(0, |it| it.worker.len() + it.reason.len());
+        let failure = failure.map_or(0, |failure| failure.worker.len() + failure.reason.len());
         self.channel.as_bytes().len() + self.data.len() + self.holder.len() + failure
     }
 
@@ -94,7 +94,8 @@ impl Machine {
     /// The items of a work queue from a number on, in order.
     pub(crate) fn items_from<'a>(
         &'a self,
-        (zone, queue): (ZoneId, &str),
+        zone: ZoneId,
+        queue: &str,
         from: Bound<ItemId>,
     ) -> impl Iterator<Item = &'a Item> + use<'a> {
         let queue = self.items.queue(zone, queue).into_iter();
@@ -129,7 +130,9 @@ impl Machine {
     pub(crate) fn item_view(&self, item: &Item, now: ClusterTime) -> ItemView {
         let is_taken = item.state == ItemState::Taken;
         let lock = is_taken.then(|| self.locks.get(item.zone, item.channel.as_bytes()));
-        let worker = lock.flatten().and_then(|it| self.grants.holders(it).next());
+        let worker = lock
+            .flatten()
+            .and_then(|lock| self.grants.holders(lock).next());
         let worker = worker.map(|(grant, _)| grant);
         ItemView {
             id: item.id,

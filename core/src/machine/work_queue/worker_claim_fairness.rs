@@ -19,17 +19,18 @@ impl Machine {
     /// came earlier and can get a channel.
     pub(in crate::machine) fn find_earlier_worker(
         &mut self,
-        (zone, turn): (ZoneId, QueueKey),
+        zone: ZoneId,
+        turn: QueueKey,
         parts: &[Part],
     ) -> Result<Option<Ref<Lock>>, SearchUnfinished> {
         if !self.has_search_cache() {
-            return Ok(self.find_earlier_worker_linearly((zone, turn), parts));
+            return Ok(self.find_earlier_worker_linearly(zone, turn, parts));
         }
         // That claim may be about to take a permit, or to make way at its counter.
         if self.searches.has_postponed_claim_before(zone, turn) {
             return Err(SearchUnfinished);
         }
-        let mut rivals = self.competing_workers((zone, turn), parts);
+        let mut rivals = self.competing_workers(zone, turn, parts);
         if self.searches.is_resumed {
             // Searches for them would empty the groups that the claim's own search needs, again and again.
             rivals.retain(|(lock, _)| self.is_queue_deferred(*lock));
@@ -41,7 +42,8 @@ impl Machine {
     /// could change it, the claim is proposed again. Other waiting claims are known to be blocked.
     pub(in crate::machine) fn check_against_deferred_claims(
         &mut self,
-        (zone, own): (ZoneId, &Key),
+        zone: ZoneId,
+        own: &Key,
         turn: QueueKey,
         decision: Result<ResolvedLocks, Refusal>,
     ) -> Result<ResolvedLocks, Refusal> {
@@ -56,7 +58,7 @@ impl Machine {
                 .unwrap_or_default();
             if self
                 .reviews
-                .is_any_counter_under_review((zone, turn), &counters)
+                .is_any_counter_under_review(zone, turn, &counters)
             {
                 return Err(Refusal::Outdated);
             }
@@ -76,7 +78,7 @@ impl Machine {
                 true
             }
             Ok(ResolvedLocks::Free { parts, .. }) => {
-                let mut rivals = self.competing_workers((zone, turn), parts);
+                let mut rivals = self.competing_workers(zone, turn, parts);
                 rivals.retain(|(lock, _)| self.is_queue_deferred(*lock));
                 !matches!(self.first_worker_with_channel(zone, rivals), Ok(None))
             }
@@ -113,7 +115,8 @@ impl Machine {
     /// The workers that came before a claim and may want one of its locks, each with its turn.
     fn competing_workers(
         &self,
-        (zone, turn): (ZoneId, QueueKey),
+        zone: ZoneId,
+        turn: QueueKey,
         parts: &[Part],
     ) -> Vec<(Ref<Lock>, QueueKey)> {
         let mut keys = parts.iter().map(|part| part.key.as_bytes());
@@ -148,8 +151,8 @@ impl Machine {
         let first = workers.into_iter().find_map(|(lock, front)| {
             checks += 1;
             let key = Key::copied(&self.locks.at(lock).key);
-            let (channel, _) = self.run_channel_search((zone, &key), |machine, search| {
-                machine.find_next_channel((zone, &key), front, search)
+            let (channel, _) = self.run_channel_search(zone, &key, |machine, search| {
+                machine.find_next_channel(zone, &key, front, search)
             });
             channel.map(|found| found.map(|_| lock)).transpose()
         });

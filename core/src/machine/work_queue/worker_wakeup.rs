@@ -119,7 +119,9 @@ impl Machine {
         channel: &[u8],
     ) -> bool {
         let taints = || self.metadata.get(zone, channel).map(|data| &data.taints);
-        take.selector.as_ref().is_none_or(|it| it.matches(channel))
+        take.selector
+            .as_ref()
+            .is_none_or(|selector| selector.matches(channel))
             && taints().is_none_or(|taints| take.tolerates.tolerate(taints))
     }
 
@@ -185,7 +187,7 @@ impl Machine {
             taken >= counter.mode.to_hash_fields().2.into()
         };
         match self.counters_of_channel(zone, channel) {
-            Ok(counters) => counters.into_iter().find(is_full).map(|it| it.key),
+            Ok(counters) => counters.into_iter().find(is_full).map(|part| part.key),
             Err(too_many) => Some(too_many),
         }
     }
@@ -232,14 +234,16 @@ impl Machine {
         channel: Option<&[u8]>,
     ) -> Vec<Ref<Lock>> {
         let may_count = |name: &str| {
-            let mut queues = counters.iter().map(|it| reserved_pair_text(it, QUEUE_NAME));
+            let mut queues = counters
+                .iter()
+                .map(|counter| reserved_pair_text(counter, QUEUE_NAME));
             queues.any(|queue| queue.is_empty() || queue == name)
         };
         let all = self.workers.in_zone(zone).filter(|(key, take)| {
             let name = key.queue();
-            let accepts = |it| {
-                reserved_pair_text(it, QUEUE_NAME) == name
-                    && self.worker_accepts_channel(zone, take, it)
+            let accepts = |key| {
+                reserved_pair_text(key, QUEUE_NAME) == name
+                    && self.worker_accepts_channel(zone, take, key)
             };
             may_count(name) && self.has_ready_channels(zone, name) || channel.is_some_and(accepts)
         });
@@ -257,7 +261,7 @@ impl Machine {
 
     fn has_ready_channels(&self, zone: ZoneId, queue: &str) -> bool {
         let queue = self.items.queue(zone, queue);
-        queue.is_some_and(|it| it.ready_channel_count() > 0)
+        queue.is_some_and(|queue| queue.ready_channel_count() > 0)
     }
 
     /// Whether a counter may have kept workers from a channel. One that stops a whole queue needs no group.
@@ -281,7 +285,8 @@ impl Machine {
     /// kept from a channel.
     pub(in crate::machine) fn prune_lock_and_mark_workers(&mut self, at: Ref<Lock>) {
         let lock = self.locks.at(at);
-        let (zone, mut workers) = (lock.zone, None);
+        let zone = lock.zone;
+        let mut workers = None;
         let marked = match KeyKind::of(&lock.key) {
             KeyKind::Channel => {
                 let channel = lock.key.clone();
@@ -313,7 +318,10 @@ impl Machine {
     /// The locks for which workers wait, as the wait queues tell them.
     pub(in crate::machine) fn collect_waiting_workers(&self) -> WaitingWorkers {
         let mut workers = WaitingWorkers::default();
-        let locks = self.queues.iter().map(|(_, it)| self.locks.at(it.lock));
+        let locks = self
+            .queues
+            .iter()
+            .map(|(_, queue)| self.locks.at(queue.lock));
         locks.for_each(|lock| workers.insert(lock.zone, &lock.key));
         workers
     }

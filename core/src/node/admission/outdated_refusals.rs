@@ -42,14 +42,14 @@ impl Node {
             }
             Some(RejectReason::Failed(Failure::NoQuorum)) => self.is_sole_voter_starting(),
             Some(_) => false,
-            None if is_reduced_below_level_6(&request.ask) => {
+            None if is_reduced_below_level_6(&request.body) => {
                 self.machine.level() < Level::VERSION_0_5
             }
             // Below level 5 a claim loses its search, and would then not match its first attempt.
-            None if matches!(&request.ask, ClientRequest::Acquire(it) if it.search_hash.is_some()) => {
+            None if matches!(&request.body, ClientRequest::Acquire(claim) if claim.search_hash.is_some()) => {
                 self.machine.level() < Level::VERSION_0_4
             }
-            None => matches!(request.ask, ClientRequest::Elsewhere { .. }),
+            None => matches!(request.body, ClientRequest::Elsewhere { .. }),
         };
         is_open.then_some(Sender::Authenticated)
     }
@@ -68,9 +68,9 @@ impl Node {
 
 /// Whether a request would lose its pool, or most of the longest wait. A stale dry run must not wait.
 fn is_reduced_below_level_6(request: &ClientRequest) -> bool {
-    if let ClientRequest::Explain { ask, is_stale } = request {
-        return !is_stale && is_reduced_below_level_6(ask);
+    if let ClientRequest::Explain { body, is_stale } = request {
+        return !is_stale && is_reduced_below_level_6(body);
     }
-    matches!(request, ClientRequest::Acquire(it) if it.pool.is_some() || it.wait_ms == WAIT_MS_MAX)
-        || matches!(request, ClientRequest::Convert(it) if it.wait_ms == WAIT_MS_MAX)
+    matches!(request, ClientRequest::Acquire(claim) if claim.pool.is_some() || claim.wait_ms == WAIT_MS_MAX)
+        || matches!(request, ClientRequest::Convert(convert) if convert.wait_ms == WAIT_MS_MAX)
 }

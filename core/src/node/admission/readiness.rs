@@ -52,20 +52,20 @@ impl PeerReports {
         &mut self,
         now: HostTime,
         peer: NodeId,
-        mark: ConfigVersion,
+        config_version: ConfigVersion,
         shared: &SharedConfig,
     ) {
         if shared.member(peer).is_none() {
             return;
         }
-        let is_ahead = shared.relation_of(mark) == ConfigRelation::Ahead;
+        let is_ahead = shared.relation_of(config_version) == ConfigRelation::Ahead;
         let before = self
             .reports
             .get(&peer)
             .and_then(|report| report.ahead_since);
         let report = PeerReport {
             expires_at: now.plus(shared.election_timeout().silence_max()),
-            version: mark,
+            version: config_version,
             ahead_since: is_ahead.then_some(before.unwrap_or(now)),
         };
         self.reports.insert(peer, report);
@@ -108,7 +108,9 @@ impl PeerReports {
             return Some(NotReady::Draining);
         }
         // This server counts as a member that agrees.
-        let (mut members, mut agree, mut mismatch) = (1, 1, None);
+        let mut members = 1;
+        let mut agree = 1;
+        let mut mismatch = None;
         for (_, report) in self.recent_reports(now) {
             members += 1;
             match shared.relation_of(report.version) {

@@ -9,7 +9,7 @@ use crate::node::input::Request;
 use crate::node::output::{Failure, NotReady};
 
 impl Node {
-    /// Refuses what needs a zone that this group does not serve at the moment.
+    /// Fails while the zone is paused for a move, or belongs to another group.
     pub(in crate::node) fn check_serves(&self, zone: ZoneId) -> Result<(), Failure> {
         let directory = self.machine.shared_config().directory();
         match directory.serves(zone) {
@@ -19,8 +19,8 @@ impl Node {
         }
     }
 
-    /// The same for a query. A server probes its own health in the zone `default`, also if that has
-    /// moved. It tells its clients nothing of the state that it finds there.
+    /// Like [`Self::check_serves`], but lets a server probe its own health in the zone `default` after that has moved.
+    /// No client sees the result of a probe.
     pub(in crate::node) fn check_serves_reader(
         &self,
         principal: Principal,
@@ -32,21 +32,29 @@ impl Node {
         }
     }
 
-    /// The same for a request. The refusal shows that the zone exists, and lets an adapter forward the
-    /// request. So a client that may not see the zone gets it only if its request is allowed.
+    /// Refuses a request for a zone that this group does not serve. Adapters forward a request that is refused so.
     pub(super) fn check_serves_request(&mut self, request: &Request) -> Result<(), RejectReason> {
-        let served = match &request.ask {
-            ask if !ask.is_of_zone() => Ok(()),
-            ask if ask.is_read() => self.check_serves_reader(request.principal, request.zone),
+        let served = match &request.body {
+            body if !body.is_of_zone() => Ok(()),
+            body if body.is_read() => self.check_serves_reader(request.principal, request.zone),
             _ => self.check_serves(request.zone),
         };
         if served.is_err() && !self.is_zone_visible(request) {
-            self.authorize_unlogged(request)?;
-            // Some requests need no permission, but a proof.
-            let by = (&request.identity(), request.zone);
-            self.plan_request(by, request.ask.inner().clone())?;
+            // The refusal would reveal that the zone exists, so any other error comes first.
+            self.check_permission_and_proof(request)?;
         }
         Ok(served?)
+    }
+
+    fn check_permission_and_proof(&mut self, request: &Request) -> Result<(), RejectReason> {
+        self.authorize_unlogged(request)?;
+        // Planning checks the lock token or session secret, and changes nothing.
+        self.plan_request(
+            &request.identity(),
+            request.zone,
+            request.body.inner().clone(),
+        )?;
+        Ok(())
     }
 
     fn is_zone_visible(&self, request: &Request) -> bool {
@@ -55,7 +63,8 @@ impl Node {
         user.is_ok_and(|user| rights.is_zone_visible(user, request.zone))
     }
 
-    /// Whether what the entry of `slot` has done in a zone must not be told. A copy of the zone may lack it.
+    /// Whether clients must not learn what the entry of `slot` did in a zone. The zone was paused or had moved by then,
+    /// so its new group may lack that change.
     pub(in crate::node) fn is_concealed(&self, zone: ZoneId, slot: Slot) -> bool {
         let directory = self.machine.shared_config().directory();
         !directory.serves_at(zone, slot)

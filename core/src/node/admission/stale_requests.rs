@@ -83,7 +83,7 @@ impl Node {
     /// Refuses a change that has waited at this server for so long that its client has given up.
     pub(in crate::node) fn check_request_age(&self, request: &Request) -> Result<(), Failure> {
         let waited = self.now.since(self.arrival_time(request));
-        if waited >= REQUEST_TIMEOUT && !request.ask.is_read() {
+        if waited >= REQUEST_TIMEOUT && !request.body.is_read() {
             return Err(Failure::Stalled);
         }
         Ok(())
@@ -91,7 +91,7 @@ impl Node {
 
     /// The deadline of a request. The log of the first level has none.
     pub(in crate::node) fn request_deadline(&self, request: &Request) -> Deadline {
-        let applies = needs_deadline(&request.ask) && self.machine.level() >= Level::IN_TIME;
+        let applies = needs_deadline(&request.body) && self.machine.level() >= Level::IN_TIME;
         let Some(slot) = request.timing.sent_after.filter(|_| applies) else {
             return Deadline::NONE;
         };

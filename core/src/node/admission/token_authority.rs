@@ -78,7 +78,7 @@ impl Secrets {
     pub fn key_signer(&self) -> KeySigner {
         KeySigner::new(
             self.per_key()
-                .map(|it| mac_with_domain(&keyed_mac(it.token_key), b"tenure/login/1"))
+                .map(|keys| mac_with_domain(&keyed_mac(keys.token_key), b"tenure/login/1"))
                 .collect(),
         )
     }
@@ -173,7 +173,8 @@ impl TokenAuthority {
         let Some(token) = verify.token else {
             return true;
         };
-        let (key, fence) = (&verify.key, verify.fence);
+        let key = &verify.key;
+        let fence = verify.fence;
         let Some((key, session)) = machine.token_binding(zone, key, fence) else {
             return true;
         };

@@ -73,7 +73,7 @@ impl StateDigests {
         self.local.get(index).map(|own| *own == theirs.hash)
     }
 
-    fn on_peer_digest(&mut self, now: HostTime, (from, boot): (NodeId, Boot), digest: StateDigest) {
+    fn on_peer_digest(&mut self, now: HostTime, from: NodeId, boot: Boot, digest: StateDigest) {
         let last = self.last;
         let mut peer = self.peers.get(&from).copied().unwrap_or_default();
         if boot < peer.boot {
@@ -168,7 +168,7 @@ impl Node {
         let is_member = |node: &NodeId| shared.member(*node).is_some();
         self.digests.peers.retain(|node, _| is_member(node));
         if let Some(digest) = digest.filter(|_| is_member(&from)) {
-            self.digests.on_peer_digest(self.now, (from, boot), digest);
+            self.digests.on_peer_digest(self.now, from, boot, digest);
         }
     }
 

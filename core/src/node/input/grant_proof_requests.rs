@@ -83,7 +83,7 @@ pub fn claim_signing_text(parts: &LockSet, key: &PublicKey) -> String {
 impl Request {
     /// Whether the request is a claim with a signature that its key did not make.
     pub(in crate::node) fn has_bad_signature(&self) -> bool {
-        let (Some(by), ClientRequest::Acquire(claim)) = (&self.claimant, self.ask.inner()) else {
+        let (Some(by), ClientRequest::Acquire(claim)) = (&self.claimant, self.body.inner()) else {
             return false;
         };
         let text = claim_signing_text(&claim.parts, &by.key);
@@ -97,7 +97,8 @@ impl Request {
 pub fn write_signing_text(write: &Write) -> String {
     let hex =
         |value: &Bytes| -> String { value.iter().map(|byte| format!("{byte:02x}")).collect() };
-    let (labels, taints) = (write.labels.as_ref(), write.taints.as_ref());
+    let labels = write.labels.as_ref();
+    let taints = write.taints.as_ref();
     let mut fields = Vec::new();
     fields.extend(write.expect.map(|version| format!("version={version}")));
     fields.extend(write.value.iter().map(|of| format!("value={}", hex(of))));
@@ -270,7 +271,7 @@ impl ClientRequest {
             && verify.bound.is_none()
         {
             verify.bound = Some(by.public());
-        } else if let Self::Explain { ask: request, .. } = &mut request {
+        } else if let Self::Explain { body: request, .. } = &mut request {
             **request = request.signed(by)?;
         } else {
             return None;

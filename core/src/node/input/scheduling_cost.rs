@@ -15,7 +15,7 @@ impl Request {
     /// The lane in which the request waits for the node.
     pub const fn lane(&self) -> Lane {
         let is_renewal = matches!(
-            self.ask,
+            self.body,
             ClientRequest::Renew { .. } | ClientRequest::KeepAlive { .. }
         );
         Lane::new(self.zone, is_renewal)
@@ -23,10 +23,10 @@ impl Request {
 
     /// Whether the request reads a list or watches events. Both may have a large selector.
     pub const fn is_search(&self) -> bool {
-        if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &self.ask {
+        if let ClientRequest::Read(query) | ClientRequest::Stale(query) = &self.body {
             return query.is_list();
         }
-        matches!(&self.ask, ClientRequest::Watch(watch) if matches!(watch.what, WatchTarget::Locks(_)))
+        matches!(&self.body, ClientRequest::Watch(watch) if matches!(watch.what, WatchTarget::Locks(_)))
     }
 
     /// What it takes to check and propose the request. A plain one costs 1. Queries have a budget in
@@ -35,7 +35,7 @@ impl Request {
         if self.is_search() {
             return Self::SEARCH_COST;
         }
-        let request = self.ask.inner();
+        let request = self.body.inner();
         let is_signed = self.claimant.is_some()
             || request
                 .proof()

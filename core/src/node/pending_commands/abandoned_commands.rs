@@ -21,7 +21,10 @@ impl PendingCommands {
     }
 
     pub(super) fn park_all_abandoned(&mut self) {
-        let unwanted = self.commands.iter().filter(|(_, it)| !it.needs_retry());
+        let unwanted = self
+            .commands
+            .iter()
+            .filter(|(_, command)| !command.needs_retry());
         let numbers: Vec<u64> = unwanted.map(|(number, _)| number).collect();
         numbers
             .into_iter()

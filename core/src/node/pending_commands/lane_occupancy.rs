@@ -40,7 +40,8 @@ impl LaneOccupancy {
         operation: &Operation,
         queues: &QueueLimits,
     ) -> bool {
-        let (total, own) = (self.commands.total(), self.commands.count_in(lane));
+        let total = self.commands.total();
+        let own = self.commands.count_in(lane);
         // This server's own commands are never refused, so they count only against their own lane.
         let has_slot = has_capacity((total - self.internal).max(own), own, queues.commands);
         // Also without a time to wait, since the retry of a claim joins its ticket.

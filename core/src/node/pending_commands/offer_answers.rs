@@ -21,7 +21,9 @@ impl Node {
             return;
         };
         let zone = waiters.zone;
-        let fresh_until = waiters.queued_at.map(|it| it.plus(REQUEST_FRESHNESS));
+        let fresh_until = waiters
+            .queued_at
+            .map(|queued_at| queued_at.plus(REQUEST_FRESHNESS));
         let needs_proof = waiters.all_ask_again && fresh_until < Some(self.now);
         if !needs_proof || self.machine.level() < Level::VERSION_0_4 {
             return self.propose_internal(zone, Operation::Confirm { ticket });

@@ -37,7 +37,7 @@ impl Node {
             has_locks && self.replica.leader().is_some() && self.machine.level() >= Level::IN_TIME;
         if can && matches!(self.restart_cleanup, RestartCleanup::AwaitingLeader) {
             self.restart_cleanup = RestartCleanup::StartupProposed;
-            self.propose_callers_left((ZoneId::default(), TicketId::default()), 0, false);
+            self.propose_callers_left(ZoneId::default(), TicketId::default(), 0, false);
         }
     }
 
@@ -62,7 +62,7 @@ impl Node {
             && let RestartCleanup::Abandoning(tickets) = &mut self.restart_cleanup
             && let Some((zone, ticket)) = tickets.pop()
         {
-            self.propose_callers_left((zone, ticket), 0, false);
+            self.propose_callers_left(zone, ticket, 0, false);
         }
     }
 
@@ -84,7 +84,8 @@ impl Node {
     /// Tells the log that the callers of a ticket have left this server, up to the request `last`.
     pub(in crate::node) fn propose_callers_left(
         &mut self,
-        (zone, ticket): (ZoneId, TicketId),
+        zone: ZoneId,
+        ticket: TicketId,
         last: u64,
         returns: bool,
     ) {

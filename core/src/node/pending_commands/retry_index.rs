@@ -44,11 +44,15 @@ impl PendingCommands {
         let Some(name) = RetryKey::from_client(zone, client) else {
             return false;
         };
-        let (commands, left, index) = (&self.commands, &self.parked, &mut self.clients);
+        let commands = &self.commands;
+        let left = &self.parked;
+        let index = &mut self.clients;
         let is_pending =
             |number: &u64| commands.get(*number).is_some() || left.contains_key(number);
         let from = core::mem::replace(&mut index.next, self.seq + 1);
-        let new_left = left.range(from..).map(|(number, it)| (*number, it));
+        let new_left = left
+            .range(from..)
+            .map(|(number, command)| (*number, command));
         for (number, waiting) in commands.iter_from(from).chain(new_left) {
             if let Some(name) = RetryKey::from_client(waiting.caller.zone, waiting.caller.client) {
                 index.by_key.insert((name, number));

@@ -37,7 +37,8 @@ impl AttachedSessions {
     /// server.
     fn pop_closed_attachment(&mut self) -> Option<SessionKey> {
         let (conn, left) = self.closed.front_mut()?;
-        let (conn, whose) = (*conn, left.pop_first());
+        let conn = *conn;
+        let whose = left.pop_first();
         self.closed.pop_front_if(|(_, left)| left.is_empty());
         let whose = whose?;
         let others = self.sessions.get_mut(&whose)?;

@@ -131,14 +131,15 @@ impl QueryBacklog {
         &mut self,
         tag: Tag,
         lane: QueryLane,
-        by: (Identity, ZoneId),
+        identity: Identity,
+        zone: ZoneId,
         query: Query,
         stamp: ClusterTime,
     ) {
         self.remove(tag);
         self.arrivals += 1;
         let ready = ReadyQuery {
-            requester: by,
+            requester: (identity, zone),
             query,
             stamp,
             progress: None,

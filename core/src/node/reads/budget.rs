@@ -21,7 +21,8 @@ impl Node {
     pub(in crate::node) fn serve_query(
         &mut self,
         tag: Tag,
-        by: (&Identity, ZoneId),
+        identity: &Identity,
+        zone: ZoneId,
         query: Query,
         stamp: ClusterTime,
     ) {
@@ -31,9 +32,10 @@ impl Node {
         if matches!(query, Query::PausedZones) && self.begin_extract(tag) {
             return;
         }
-        let lane = QueryLane::for_query(&query, by.1, &self.machine);
-        let by = (by.0.clone(), by.1);
-        self.reads.backlog.add(tag, lane, by, query, stamp);
+        let lane = QueryLane::for_query(&query, zone, &self.machine);
+        self.reads
+            .backlog
+            .add(tag, lane, identity.clone(), zone, query, stamp);
         self.serve_backlog();
         // A watcher has its own place, also while its events are searched.
         let most = self.limits.queues.reads + self.watches.len();
@@ -110,7 +112,8 @@ impl Node {
             return self.on_events_searched(tag, reply);
         }
         if let (Query::Verify(verify), Reply::Failed(Failure::BadProof)) = (ready.query, &reply) {
-            let (key, fence) = (verify.key, verify.fence);
+            let key = verify.key;
+            let fence = verify.fence;
             self.report_bad_proof(ready.requester.1, BadProofTarget::Grant { key, fence });
         }
         if matches!(reply, Reply::Read(_, QueryResult::History(_))) {

@@ -34,7 +34,8 @@ impl Node {
         budget: &mut ReadBudget,
     ) -> Poll<Reply> {
         budget.charge(SLICE_WORK);
-        let (identity, zone) = (&ready.requester.0, ready.requester.1);
+        let identity = &ready.requester.0;
+        let zone = ready.requester.1;
         // The zone may have been paused since the query arrived.
         if ready.query.is_of_zone()
             && let Err(failure) = self.check_serves_reader(identity.principal, zone)

@@ -31,9 +31,9 @@ fn each_try_has_twice_the_time_until_one_is_answered() {
     assert!(!is_retried(1, 0, 249) && is_retried(2, 0, 250));
     assert!(!is_retried(3, 250, 749) && is_retried(4, 250, 750));
     send(&mut reads, 5, 750);
-    reads.on_read_index(5, (Slot::new(1), ClusterTime::ZERO), at(1_150));
+    reads.on_read_index(5, Slot::new(1), ClusterTime::ZERO, at(1_150));
     assert_eq!(reads.retry_timeout, Duration::from_millis(800));
-    reads.on_read_index(5, (Slot::new(1), ClusterTime::ZERO), at(751));
+    reads.on_read_index(5, Slot::new(1), ClusterTime::ZERO, at(751));
     assert_eq!(reads.retry_timeout, FORWARD_RETRY);
 }
 

@@ -61,11 +61,11 @@ pub(super) fn audit_reason_if_allowed(
     user: &str,
     zone: &str,
 ) -> Option<AuditReason> {
-    let is_of_users = matches!(&request.ask, ClientRequest::Admin(Admin::Configure(change)) if change.change.is_of_rights());
-    let is_backup = matches!(request.ask, ClientRequest::Read(Query::Snapshot));
+    let is_of_users = matches!(&request.body, ClientRequest::Admin(Admin::Configure(change)) if change.change.is_of_rights());
+    let is_backup = matches!(request.body, ClientRequest::Read(Query::Snapshot));
     // A holder repeats these all the time.
     let is_everyday = matches!(
-        request.ask,
+        request.body,
         ClientRequest::Renew { .. }
             | ClientRequest::KeepAlive { .. }
             | ClientRequest::Explain { .. }
@@ -73,7 +73,7 @@ pub(super) fn audit_reason_if_allowed(
     if is_everyday || request.principal != Principal::Root && !is_of_users && !is_backup {
         return None;
     }
-    let (verb, lock) = match right_for_request(&request.ask) {
+    let (verb, lock) = match right_for_request(&request.body) {
         RequiredRight::Identity => return None,
         RequiredRight::Locks { verb, named, .. } => (verb, named.first().map(|key| (*key).clone())),
         RequiredRight::Everything(verb) => (verb, None),

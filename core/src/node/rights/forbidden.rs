@@ -84,7 +84,9 @@ pub enum DeniedTarget {
 
 impl fmt::Display for Forbidden {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (user, verb, zone) = (&self.user, &self.verb, self.zone.as_str());
+        let user = &self.user;
+        let verb = &self.verb;
+        let zone = self.zone.as_str();
         let name = verb.name();
         // A right without limits for users of a service would lift those of the service.
         let is_served = *verb == Verb::Lock && delegating_service_of(user) != user;

@@ -15,7 +15,8 @@ impl Node {
     /// know yet, so that it cannot tell the locks.
     pub(super) fn may_name_unapplied_id(
         &self,
-        (user, zone): (&str, ZoneId),
+        user: &str,
+        zone: ZoneId,
         request: &ClientRequest,
     ) -> bool {
         let rights = self.machine.shared_config().rights();
@@ -47,7 +48,8 @@ impl Node {
     /// The answer to such a request, once this server has applied all that was decided before it. If
     /// the number has become known meanwhile, the client asks again.
     pub(in crate::node) fn unapplied_id_reply(&self, request: &Request) -> Reply {
-        let (zone, client_request) = (request.zone, &request.ask);
+        let zone = request.zone;
+        let client_request = &request.body;
         if let Err(failure) = self.check_serves(zone) {
             return Reply::Failed(failure);
         }

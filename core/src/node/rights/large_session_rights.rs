@@ -58,13 +58,17 @@ impl SessionCheck {
     /// Checks further grants, the newest first. Stops at a lock outside of `reach`, and returns it.
     fn check_next_grants(
         &mut self,
-        (machine, session): (&Machine, SessionKey),
+        machine: &Machine,
+        session: SessionKey,
         reach: &PermittedLocks<'_>,
         budget: &mut usize,
     ) -> Poll<Option<Key>> {
         loop {
-            let (walk, upto) = (self.range.take(), self.upto);
-            let grants = machine.session_held_locks_descending(session, walk.map(|walk| walk.next));
+            let walk = self.range.take();
+            let upto = self.upto;
+            let (zone, id) = session;
+            let grants =
+                machine.session_held_locks_descending(zone, id, walk.map(|walk| walk.next));
             let mut grants = grants.take_while(|(fence, _)| *fence > upto).peekable();
             let Some(&(first, _)) = grants.peek() else {
                 return Poll::Ready(None);
@@ -102,7 +106,8 @@ pub(in crate::node) struct CheckedSessions {
 impl CheckedSessions {
     fn get(&self, machine: &Machine, key: CheckKey) -> Option<SessionCheck> {
         let check = self.recent.get(&key).or_else(|| self.older.get(&key))?;
-        (check.late_joins == machine.late_attached_grant_count(key.0)).then_some(*check)
+        let ((zone, session), _) = key;
+        (check.late_joins == machine.late_attached_grant_count(zone, session)).then_some(*check)
     }
 
     fn insert(&mut self, key: CheckKey, check: SessionCheck) {
@@ -184,15 +189,16 @@ impl Node {
     }
 
     fn resume_session_check(&mut self, request: &Request, budget: &mut usize) -> Poll<()> {
-        let Some((id, verb)) = session_and_verb(request.ask.inner()) else {
+        let Some((id, verb)) = session_and_verb(request.body.inner()) else {
             return Poll::Ready(());
         };
         let Ok(User::Named(name)) = self.authenticate(request.principal) else {
             return Poll::Ready(());
         };
-        let (machine, session) = (&self.machine, (request.zone, id));
+        let machine = &self.machine;
+        let session = (request.zone, id);
         let name = request.identity().effective_name(name);
-        let user = effective_user(&name, &request.ask);
+        let user = effective_user(&name, &request.body);
         let reach = machine
             .shared_config()
             .rights()
@@ -202,10 +208,11 @@ impl Node {
         }
         let key = (session, reach.fingerprint());
         let known = self.checked_sessions.get(machine, key);
-        let (mut check, before) = (known.unwrap_or_default(), *budget);
-        let result = check.check_next_grants((machine, session), &reach, budget);
+        let mut check = known.unwrap_or_default();
+        let before = *budget;
+        let result = check.check_next_grants(machine, session, &reach, budget);
         if known.is_some() || before - *budget >= KEYS_AT_ONCE {
-            check.late_joins = machine.late_attached_grant_count(session);
+            check.late_joins = machine.late_attached_grant_count(request.zone, id);
             self.checked_sessions.insert(key, check);
         }
         result.map(drop)
@@ -245,16 +252,17 @@ impl Node {
                 .machine
                 .find_unmatched_lock(zone, found, |key| reach.contains(key));
         };
-        let (session, mut budget) = ((zone, id), usize::MAX);
+        let session = (zone, id);
+        let mut budget = usize::MAX;
         let mut check = self
             .cached_session_check(session, reach)
             .unwrap_or_default();
         if let Poll::Ready(Some(key)) =
-            check.check_next_grants((&self.machine, session), reach, &mut budget)
+            check.check_next_grants(&self.machine, session, reach, &mut budget)
         {
             return Some(key);
         }
-        let requested = self.machine.session_requested_locks(session);
+        let requested = self.machine.session_requested_locks(zone, id);
         let mut requested = requested.take_while(|_| found == ClaimRef::Session(id));
         requested.find(|key| !reach.contains(key)).map(Key::copied)
     }

@@ -50,7 +50,8 @@ impl Node {
     pub(in crate::node) fn rate_limits_for(
         &mut self,
         user: &Bytes,
-        (zone, client): (ZoneId, RetryIdentity),
+        zone: ZoneId,
+        client: RetryIdentity,
         request: &ClientRequest,
     ) -> Vec<RateLimit> {
         if !request.is_rate_limited() {

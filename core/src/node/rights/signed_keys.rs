@@ -49,8 +49,8 @@ impl Node {
         let left = proof
             .expires()
             .since(self.local_time_of_day().unwrap_or_default());
-        let may_outlast = matches!(&request.ask, ClientRequest::Acquire(it) if Duration::from_millis(it.wait_ms) >= left)
-            || matches!(request.ask, ClientRequest::Watch(_));
+        let may_outlast = matches!(&request.body, ClientRequest::Acquire(claim) if Duration::from_millis(claim.wait_ms) >= left)
+            || matches!(request.body, ClientRequest::Watch(_));
         if may_outlast {
             self.signed_keys.expiries.insert(proof.expires());
         }
@@ -63,7 +63,7 @@ impl Node {
             .signed_keys
             .expiries
             .first()
-            .is_some_and(|it| Some(*it) <= self.local_time_of_day())
+            .is_some_and(|expiry| Some(*expiry) <= self.local_time_of_day())
         {
             self.signed_keys.expiries.pop_first();
         }

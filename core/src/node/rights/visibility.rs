@@ -127,7 +127,7 @@ impl Node {
     ) {
         if *refusal == (Refusal::Quota { what: Table::Cards }) {
             let largest = self.machine.largest_metadata_prefix(zone);
-            let advice = match largest.filter(|it| it.is_visible(visible)) {
+            let advice = match largest.filter(|usage| usage.is_visible(visible)) {
                 Some(usage) => format!("{usage}; remove values or labels there"),
                 None => "an admin can find the cause with `tenure doctor`".into(),
             };
@@ -141,12 +141,15 @@ impl Node {
         } else if let Refusal::Limited { by, .. } | Refusal::WaitTimeout { by } = refusal {
             // The permits of a limit may be held under other pairs than the client's.
             let is_visible = |lock: &[u8]| visible.contains(lock);
-            for it in by
+            for blocker in by
                 .iter_mut()
-                .filter(|it| matches!(it.mode, Mode::Permits { .. }))
+                .filter(|blocker| matches!(blocker.mode, Mode::Permits { .. }))
             {
-                if !self.machine.has_matching_lock(zone, it.fence, is_visible) {
-                    it.holder.clear();
+                if !self
+                    .machine
+                    .has_matching_lock(zone, blocker.fence, is_visible)
+                {
+                    blocker.holder.clear();
                 }
             }
         }

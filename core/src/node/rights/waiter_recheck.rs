@@ -34,7 +34,7 @@ impl Node {
         let time = self.local_time_of_day();
         self.next_key_deadline = rights
             .key_deadlines()
-            .filter(|it| *it > time)
+            .filter(|deadline| *deadline > time)
             .min()
             .flatten();
         self.check_all_watchers();

@@ -62,7 +62,7 @@ struct ChosenPrefix {
 }
 
 impl ChosenPrefix {
-    fn advance(&mut self, decided: Slot, (last, durable): (RecordNo, RecordNo)) {
+    fn advance(&mut self, decided: Slot, last: RecordNo, durable: RecordNo) {
         if let Some((record, slot)) = self.next
             && record <= durable
         {
@@ -202,11 +202,9 @@ impl Node {
 
     /// Starts the reads that may start now.
     pub(in crate::node) fn start_disk_reads(&mut self) {
-        let (decided, records) = (
-            self.replica.decided(),
-            self.replica.appended_and_durable_records(),
-        );
-        self.disk_reads.chosen.advance(decided, records);
+        let decided = self.replica.decided();
+        let (appended, durable) = self.replica.appended_and_durable_records();
+        self.disk_reads.chosen.advance(decided, appended, durable);
         let settled = self.disk_reads.chosen.upto;
         if self.disk_reads.reading.is_none()
             && let Some(from) = self.disk_reads.local_from.take_if(|from| *from <= settled)
@@ -303,6 +301,6 @@ impl Node {
             self.on_snapshot_lost(id);
         }
         self.replica
-            .send_chunk(peer, (id, index), bytes, &mut self.effects);
+            .send_chunk(peer, id, index, bytes, &mut self.effects);
     }
 }

@@ -244,7 +244,8 @@ impl Node {
                 });
             }
             Some(SnapshotSlice::Done { id, chunks }) => {
-                let (from, keep) = (None, self.replica.pin_snapshots());
+                let from = None;
+                let keep = self.replica.pin_snapshots();
                 self.snapshots.request_durable_store(
                     StoringSnapshot { id, chunks, from },
                     keep,
@@ -273,7 +274,10 @@ impl Node {
 
     /// Takes the next chunk of a peer's snapshot.
     pub(in crate::node) fn on_chunk_fetched(&mut self, chunk: FetchedChunk) {
-        let (from, id, index, chunks) = (chunk.from, chunk.id, chunk.index, chunk.chunks);
+        let from = chunk.from;
+        let id = chunk.id;
+        let index = chunk.index;
+        let chunks = chunk.chunks;
         if index == 0 && !self.begin_receiving_snapshot(id, from) {
             return;
         }
@@ -285,7 +289,7 @@ impl Node {
             id,
             limits: self.limits.machine,
             seed: self.seed,
-            form: self.machine.scope(),
+            scope: self.machine.scope(),
         };
         let out = &mut self.out;
         out.push(Output::SnapshotChunk {
@@ -295,7 +299,8 @@ impl Node {
             received: (index == 0).then_some(received),
         });
         if index + 1 == chunks {
-            let (from, keep) = (Some(from), self.replica.pin_snapshots());
+            let from = Some(from);
+            let keep = self.replica.pin_snapshots();
             self.snapshots
                 .request_durable_store(StoringSnapshot { id, chunks, from }, keep, out);
         }
@@ -444,7 +449,8 @@ impl Node {
         self.reset_digests();
         self.out.push(Output::Retire(RetiredMachine::new(before)));
         self.notify_replica_applied();
-        let (upto, snapshot) = (id.slot, id);
+        let upto = id.slot;
+        let snapshot = id;
         self.out.push(Output::Truncate { upto, snapshot });
         self.report_operator_event(OperatorEvent::Installed { id });
         self.resolve_skipped_requests();

@@ -24,7 +24,7 @@ impl Node {
     pub(in crate::node) fn begin_extract(&mut self, tag: Tag) -> bool {
         let paused = self.machine.shared_config().directory().paused_move();
         let paused = paused.filter(|_| self.machine.scope() == StateScope::Full);
-        let Some(zones) = paused.map(|it| it.plan().zones.clone()) else {
+        let Some(zones) = paused.map(|zone_move| zone_move.plan().zones.clone()) else {
             return false;
         };
         let next_slice_at = self.now;
@@ -37,13 +37,14 @@ impl Node {
     }
 
     pub(in crate::node) fn extract_wake_at(&self) -> Option<HostTime> {
-        self.extract.map(|it| it.next_slice_at)
+        self.extract.map(|extract| extract.next_slice_at)
     }
 
     /// Produces one slice of the extract, if it is time.
     pub(in crate::node) fn produce_extract_slice(&mut self) {
         let now = self.now;
-        let Some(PendingExtract { tag, .. }) = self.extract.take_if(|it| it.next_slice_at <= now)
+        let Some(PendingExtract { tag, .. }) =
+            self.extract.take_if(|extract| extract.next_slice_at <= now)
         else {
             return;
         };
@@ -64,7 +65,7 @@ impl Node {
 
     /// Forgets the request of a caller that disconnected.
     pub(in crate::node) fn abandon_extract_of(&mut self, tag: Tag) {
-        if self.extract.take_if(|it| it.tag == tag).is_some() {
+        if self.extract.take_if(|extract| extract.tag == tag).is_some() {
             self.machine.abandon_extract();
         }
     }

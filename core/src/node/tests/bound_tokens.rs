@@ -140,7 +140,7 @@ fn wrong_proofs_are_reported_to_the_operator() {
             secret: proof.token,
         },
         ClientRequest::Explain {
-            ask: Box::new(ClientRequest::release(proof.clone())),
+            body: Box::new(ClientRequest::release(proof.clone())),
             is_stale: false,
         },
     ];

@@ -30,7 +30,7 @@ fn a_change_is_told_once_on_every_server() {
     let mut world = cluster();
     let tag = world.submit(2, RetryIdentity::None, policy(0, 2));
     world.run(MS * 100);
-    let Answer::Configured { mark } = world.answer(tag).clone() else {
+    let Answer::Configured { config_version } = world.answer(tag).clone() else {
         panic!("{:?}", world.answer(tag));
     };
     let reported = world.configured.iter();
@@ -38,12 +38,19 @@ fn a_change_is_told_once_on_every_server() {
         .map(|(node, config)| (*node, config.shared().version()))
         .collect();
     reported.sort_unstable_by_key(|(node, _)| *node);
-    assert_eq!(reported, [(1, mark), (2, mark), (3, mark)]);
+    assert_eq!(
+        reported,
+        [
+            (1, config_version),
+            (2, config_version),
+            (3, config_version)
+        ]
+    );
     let tag = world.submit(3, RetryIdentity::None, ClientRequest::Read(Query::Config));
     world.run(MS * 100);
     match world.reply(tag) {
         Some(Reply::Read(_, QueryResult::Config(ConfigView { shared, .. }))) => {
-            assert_eq!(shared.version(), mark)
+            assert_eq!(shared.version(), config_version)
         }
         other => panic!("{other:?}"),
     }
@@ -181,17 +188,17 @@ fn a_restarted_server_has_the_configuration_again() {
     let mut world = cluster();
     world.submit(1, RetryIdentity::None, policy(0, 2));
     world.run(MS * 100);
-    let mark = world.nodes[&1].view().machine.shared_config().version();
+    let config_version = world.nodes[&1].view().machine.shared_config().version();
     world.configured.clear();
     world.start(3);
     world.run(MS * 200);
     assert_eq!(
         world.nodes[&3].view().machine.shared_config().version(),
-        mark
+        config_version
     );
     let reported = world
         .configured
         .iter()
         .map(|(node, config)| (*node, config.shared().version()));
-    assert_eq!(reported.collect::<Vec<_>>(), [(3, mark)]);
+    assert_eq!(reported.collect::<Vec<_>>(), [(3, config_version)]);
 }

@@ -79,8 +79,11 @@ fn tokens_and_secrets_of_both_keys_are_good_while_there_are_two() {
 fn what_is_older_than_a_moment_is_counted_until_it_ends() {
     let mut world = World::new(1);
     world.run(MS * 100);
-    let older = |world: &World, than| {
-        let (machine, mut count) = (&world.nodes[&1].machine, machine::OldTokenCount::new(than));
+    let older = |world: &World, (slot, stamp)| {
+        let (machine, mut count) = (
+            &world.nodes[&1].machine,
+            machine::OldTokenCount::new(slot, stamp),
+        );
         (0..).find_map(|_| count.resume(machine)).unwrap()
     };
     let (before, _) = (lock(&mut world, "a"), open_session(&mut world));

@@ -174,7 +174,8 @@ impl LargeServer {
     fn answers(
         &mut self,
         request: &ClientRequest,
-        (copies, expected): (usize, usize),
+        copies: usize,
+        expected: usize,
     ) -> (Vec<Reply>, Vec<[usize; 3]>) {
         let requests = (0..copies).map(|_| self.request(2, request.clone()));
         let (tags, mut inputs): (Vec<Tag>, Vec<Input>) = requests.unzip();
@@ -279,14 +280,14 @@ fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
     let mut next = Some((Query::Config, false));
     while let Some((query, is_scan)) = next {
         large = large.with_budget(usize::MAX);
-        let (expected, rounds) = large.answers(&ClientRequest::Stale(query.clone()), (1, 1));
+        let (expected, rounds) = large.answers(&ClientRequest::Stale(query.clone()), 1, 1);
         assert!(!matches!(expected[0], Reply::Failed(_)), "{expected:?}");
         assert_eq!(rounds.len(), 1, "{query:?}");
         large = large.with_budget(TINY);
         for (is_stale, copies) in [(true, 1), (false, 1), (true, 1_000), (false, 1_000)] {
             let reply_count = if is_scan { copies.min(3) } else { copies };
             let (replies, rounds) =
-                large.answers(&query.clone().into_request(is_stale), (copies, reply_count));
+                large.answers(&query.clone().into_request(is_stale), copies, reply_count);
             for work in &rounds {
                 let is_within = work.iter().zip(ROUND_MAX).all(|(work, most)| *work <= most);
                 assert!(is_within, "{work:?} in a round, for {query:?}");
@@ -302,8 +303,11 @@ fn each_query_keeps_to_the_budget_of_a_round_and_gets_the_same_answer() {
         next = large.next_query(&query);
     }
     // A few of these wait for a snapshot, which has slices of its own. The others are refused.
-    let counts = (1_000, 1_000 - limits::BACKUPS_MAX);
-    let (_, rounds) = large.answers(&ClientRequest::Read(Query::Snapshot), counts);
+    let (_, rounds) = large.answers(
+        &ClientRequest::Read(Query::Snapshot),
+        1_000,
+        1_000 - limits::BACKUPS_MAX,
+    );
     assert!(rounds.as_flattened().iter().all(|work| *work <= 2 * TINY));
 }
 
@@ -337,7 +341,7 @@ fn a_page_costs_no_more_in_a_larger_state() {
     let costs = |rows| {
         let mut large = LargeServer::new(rows);
         queries.clone().map(|query| {
-            let (_, rounds) = large.answers(&ClientRequest::Stale(query), (1, 1));
+            let (_, rounds) = large.answers(&ClientRequest::Stale(query), 1, 1);
             rounds.as_flattened().iter().sum::<usize>()
         })
     };

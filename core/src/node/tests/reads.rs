@@ -44,7 +44,7 @@ impl World {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: ClientRequest::Read(Query::Inspect {
+            body: ClientRequest::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),
         };
@@ -121,7 +121,7 @@ fn reads_of_one_tick_share_one_round() {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: ClientRequest::Read(Query::Inspect {
+            body: ClientRequest::Read(Query::Inspect {
                 key: Key::from_path("a").unwrap(),
             }),
         };

@@ -311,10 +311,10 @@ pub(super) fn samples_with(lock: &str, proof: &Proof, ticket: TicketId) -> Vec<C
         ClientRequest::Me,
         ClientRequest::Elsewhere {
             zone: "nowhere".into(),
-            ask: Box::new(acquire(lock, 0)),
+            body: Box::new(acquire(lock, 0)),
         },
         ClientRequest::Explain {
-            ask: Box::new(acquire(lock, 0)),
+            body: Box::new(acquire(lock, 0)),
             is_stale: true,
         },
     ];
@@ -378,7 +378,7 @@ fn allowing_verbs(request: &ClientRequest) -> (&'static [Verb], bool) {
             None => (LOCK, true),
         },
         ClientRequest::Admin(_) | ClientRequest::Elsewhere { .. } => (ADMIN, false),
-        ClientRequest::Explain { ask: request, .. } => allowing_verbs(request),
+        ClientRequest::Explain { body: request, .. } => allowing_verbs(request),
         ClientRequest::Watch(watch) => (READ, matches!(watch.what, WatchTarget::Locks(_))),
         ClientRequest::Read(query) | ClientRequest::Stale(query) => match query {
             Query::Config | Query::PausedZones | Query::Explain(_) => (ADMIN, false),
@@ -618,7 +618,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
         let zone = String::from("nowhere");
         let elsewhere = ClientRequest::Elsewhere {
             zone,
-            ask: Box::new(body.clone()),
+            body: Box::new(body.clone()),
         };
         let none = request_as(&mut world, "lock", elsewhere);
         let (tag, mut input) = world.request(RetryIdentity::None, body.clone());
@@ -640,11 +640,7 @@ fn a_zone_that_a_user_may_not_see_is_like_one_that_there_is_not() {
     }
     let body = Box::new(acquire("a", 0));
     let zone = "nowhere".into();
-    let admin = request_as(
-        &mut world,
-        "admin",
-        ClientRequest::Elsewhere { zone, ask: body },
-    );
+    let admin = request_as(&mut world, "admin", ClientRequest::Elsewhere { zone, body });
     assert_eq!(admin, Reply::Failed(Failure::NoSuchZone));
 }
 

@@ -110,12 +110,13 @@ impl Watchers {
     pub(super) fn add(
         &mut self,
         tag: Tag,
-        by: (Identity, ZoneId),
+        identity: Identity,
+        zone: ZoneId,
         target: WatchTarget,
         wait: Duration,
     ) {
         let watcher = Watcher {
-            requester: by,
+            requester: (identity, zone),
             target,
             wait,
             until: None,
@@ -144,14 +145,20 @@ impl Watchers {
 
     /// Records that nothing happened to the locks of a watcher up to here.
     pub(super) fn advance_cursor(&mut self, tag: Tag, upto: EventId) {
-        if let Some(WatchTarget::Locks(query)) = self.all.get_mut(&tag).map(|it| &mut it.target) {
+        if let Some(WatchTarget::Locks(query)) =
+            self.all.get_mut(&tag).map(|watcher| &mut watcher.target)
+        {
             query.after = query.after.max(Some(upto));
         }
     }
 
     /// Begins the wait of a watcher, unless that has begun.
     pub(super) fn begin_wait(&mut self, tag: Tag, now: HostTime) {
-        if let Some(watcher) = self.all.get_mut(&tag).filter(|it| it.until.is_none()) {
+        if let Some(watcher) = self
+            .all
+            .get_mut(&tag)
+            .filter(|watcher| watcher.until.is_none())
+        {
             let until = *watcher.until.insert(now.plus(watcher.wait));
             self.deadlines.insert((until, tag));
         }
@@ -203,7 +210,8 @@ impl Watchers {
 
     fn take_due_single_lock(&mut self) -> Option<Tag> {
         let (notified, tags) = self.due.front_mut()?;
-        let (notified, tag) = (*notified, tags.pop_first()?);
+        let notified = *notified;
+        let tag = tags.pop_first()?;
         if tags.is_empty() {
             self.due.pop_front();
         }
@@ -221,7 +229,10 @@ impl Watchers {
 
     pub(super) fn is_consistent(&self) -> bool {
         let idle = || self.single_lock.values().flatten().chain(&self.multi_lock);
-        let waiting = self.all.values().filter(|it| it.has_begun_waiting());
+        let waiting = self
+            .all
+            .values()
+            .filter(|watcher| watcher.has_begun_waiting());
         self.deadlines.len() == waiting.count()
             && idle().all(|tag| self.get(*tag).is_some_and(Watcher::has_begun_waiting))
     }

@@ -110,7 +110,7 @@ impl Acquire {
     /// The names of the required limits. One that is no text is empty, and so invalid.
     pub fn required_limit_names(&self) -> impl Iterator<Item = &str> {
         let lists = self.required_limits.iter();
-        lists.flat_map(|it| str::from_utf8(it).unwrap_or_default().split(','))
+        lists.flat_map(|list| str::from_utf8(list).unwrap_or_default().split(','))
     }
 
     pub(crate) const fn has_pool_options(&self) -> bool {
@@ -134,7 +134,7 @@ impl Acquire {
             let texts = self
                 .parts
                 .iter()
-                .map(|it| it.key.as_bytes())
+                .map(|part| part.key.as_bytes())
                 .chain(pool.texts());
             texts.map(<[u8]>::len).sum::<usize>() <= KEY_BYTES_MAX + VALUE_BYTES_MAX
         })

@@ -74,7 +74,7 @@ impl Acquire {
 
     pub(super) fn check_pool(&self) -> Result<(), &'static str> {
         let mode = self.parts.first().mode;
-        if self.pool.is_some() && self.parts.iter().any(|it| it.mode != mode) {
+        if self.pool.is_some() && self.parts.iter().any(|part| part.mode != mode) {
             return Err("a claim for a pool has one mode for all locks");
         }
         self.has_room_for_pool()
@@ -205,7 +205,7 @@ pub(super) fn check_booking(
     if key.is_some() == pool.is_some() {
         return Err("name either the lock or the pool of the booking");
     }
-    if pool.is_some_and(|it| it.texts().concat().len() > KEY_BYTES_MAX + VALUE_BYTES_MAX) {
+    if pool.is_some_and(|pool| pool.texts().concat().len() > KEY_BYTES_MAX + VALUE_BYTES_MAX) {
         return Err("the selectors of the pool are too long");
     }
     check_owner_name(owner)
@@ -240,7 +240,7 @@ pub(super) const fn check_min_hold_time(ms: u64) -> Result<(), &'static str> {
 pub fn parse_limit_names(text: &str) -> Result<String, &'static str> {
     let names = text
         .split(',')
-        .map(|it| trim_pasted_value(it).trim_matches(['"', '\'']));
+        .map(|name| trim_pasted_value(name).trim_matches(['"', '\'']));
     let names = Vec::from_iter(names);
     names.iter().copied().try_for_each(check_limit_name)?;
     Ok(names.join(","))

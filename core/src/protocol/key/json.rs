@@ -44,7 +44,7 @@ pub(super) fn willow_key_values_reader(text: &str) -> Option<KeyTextReader<'_>> 
     let mut reader = KeyTextReader::new(inside.strip_suffix(',').unwrap_or(inside));
     reader
         .read_json_first_name()
-        .filter(|it| it == "KeyValues")?;
+        .filter(|name| name == "KeyValues")?;
     // A pair may have this name too. Its members are not objects.
     let mut ahead = reader.clone();
     ahead.read_json_first_name()?;
@@ -136,7 +136,10 @@ impl KeyTextReader<'_> {
             });
         }
         let members = self.read_json_members()?;
-        let mut members: Vec<_> = members.iter().map(|(name, it)| (&**name, it)).collect();
+        let mut members: Vec<_> = members
+            .iter()
+            .map(|(name, value)| (&**name, value))
+            .collect();
         members.sort_by_key(|(name, _)| *name);
         value_from_json_object(&members).map_err(|expected| start.syntax_error(expected))
     }

@@ -112,7 +112,8 @@ fn has_invisible_char_escape(path: &str) -> bool {
     let mut codes = path.split("\\u").skip(1).filter_map(code);
     // What is no character is half of a surrogate pair.
     codes.any(|code| {
-        char::from_u32(code).is_none_or(|it| has_invisible_char(it.encode_utf8(&mut [0; 4])))
+        char::from_u32(code)
+            .is_none_or(|character| has_invisible_char(character.encode_utf8(&mut [0; 4])))
     })
 }
 

@@ -102,7 +102,8 @@ fn is_standalone_key(key: &[u8]) -> bool {
 /// The rest of a key from each of its reserved pairs on. A pair is parsed only to get past it.
 #[inline]
 fn suffixes_at_reserved_pairs(key: &[u8]) -> impl Iterator<Item = &[u8]> {
-    let (mut rest, mut is_first) = (if is_standalone_key(key) { &[] } else { key }, true);
+    let mut rest = if is_standalone_key(key) { &[] } else { key };
+    let mut is_first = true;
     let tails = core::iter::from_fn(move || {
         if !core::mem::take(&mut is_first) {
             RawPair::take_first(&mut rest)?;
@@ -274,7 +275,8 @@ impl Key {
     ) -> Self {
         let name = RawPair::from_text(LIMIT_NAME, limit.as_bytes());
         let size: usize = pairs.clone().map(RawPair::encoded_len).sum();
-        let (mut bytes, mut name) = (Vec::with_capacity(size + name.encoded_len()), Some(name));
+        let mut bytes = Vec::with_capacity(size + name.encoded_len());
+        let mut name = Some(name);
         for pair in pairs {
             let before = name.take_if(|name| name.name < pair.name);
             before.into_iter().for_each(|name| name.encode(&mut bytes));

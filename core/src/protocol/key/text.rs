@@ -119,10 +119,11 @@ pub(super) fn parse(text: &str) -> Result<Key, KeyError> {
 /// Whether a text begins with a hash tag of Redis: the name goes on directly after the braces, as in
 /// `{user:1000}:cart`, or they hold no value, as in `{tenant}`.
 fn has_hash_tag(text: &str) -> bool {
-    let Some((tag, rest)) = text.strip_prefix('{').and_then(|it| it.split_once('}')) else {
+    let Some((tag, rest)) = text.strip_prefix('{').and_then(|rest| rest.split_once('}')) else {
         return false;
     };
-    let goes_on = rest.starts_with(|it: char| !it.is_whitespace() && !",}\"'".contains(it));
+    let goes_on = rest
+        .starts_with(|character: char| !character.is_whitespace() && !",}\"'".contains(character));
     goes_on || !tag.trim().is_empty() && !tag.contains(['=', ':'])
 }
 

@@ -36,7 +36,8 @@ pub(super) struct FieldReader<'a> {
 impl<'a> FieldReader<'a> {
     /// The values in `part`, which lies in `whole`.
     pub(super) const fn new(whole: &'a Bytes, part: &'a [u8]) -> Self {
-        let (rest, format) = (part, None);
+        let rest = part;
+        let format = None;
         Self {
             buffer: whole,
             rest,

@@ -62,7 +62,7 @@ impl LogField for TrustRuleId {
     }
 
     fn read_from(from: &mut FieldReader<'_>) -> Result<Self, CodecError> {
-        u32::read_from(from).map(|it| Self(it.to_be_bytes()))
+        u32::read_from(from).map(|number| Self(number.to_be_bytes()))
     }
 }
 
@@ -126,7 +126,8 @@ pub(super) fn read_claim(number: u16, from: &mut FieldReader<'_>) -> Result<Acqu
     if !is_claim_format(number) {
         return Err(CodecError::Number { number });
     }
-    let (parts, life) = (LockSet::read_from(from)?, Lifetime::read_from(from)?);
+    let parts = LockSet::read_from(from)?;
+    let life = Lifetime::read_from(from)?;
     let mut acquire = Acquire {
         holder: LogField::read_from(from)?,
         wait_ms: LogField::read_from(from)?,

@@ -1,4 +1,4 @@
-//! Reads the rows of the table, and makes the part that a user of `schema!` asks for.
+//! Reads the rows of the table, and makes the part that a user of `schema!` requests for.
 //!
 //! Names in the table mean what they mean where a part is used. So this module depends on none of them.
 
@@ -27,7 +27,7 @@ macro_rules! parts {
             $part $head $rest
 
             // Variants of enums.
-            asks {
+            requests {
                 $($(#[$p_doc])* $p {
                     /// The grant, with its proof.
                     $proof: Proof,
@@ -86,7 +86,7 @@ macro_rules! parts {
                 $($p_log $p { key, fence, $($pf),* } = (key fence $($pf)*);)*
                 $($c_log $c { $($cf),* } = ($($cf)*);)*
             }}
-            native_asks {{
+            native_requests {{
                 $($p_native $p { $proof, $($pf),* } = $proof:UNLOCK_TOKEN $($pf:$pf_register)*;)*
                 $($c_native $c { $($cf),* } = $($cf:$cf_register)*;)*
             }}
@@ -94,7 +94,7 @@ macro_rules! parts {
                 $($a_native $a { $($af),* } = $($af:$af_register)*;)*
             }}
             snapshot {{
-                $($a_snapshot $a { $($af),* } = $($af)*;)*
+                $($a_snapshot $a { $($af),* };)*
             }}
         }
     };
@@ -115,6 +115,6 @@ macro_rules! define_pick {
     };
 }
 
-define_pick!($ asks operations answers to_operation signs needs counted check since numbers log native_asks native_answers snapshot);
+define_pick!($ requests operations answers to_operation signs needs counted check since numbers log native_requests native_answers snapshot);
 
 pub(crate) use {parts, pick_part as pick};

@@ -21,8 +21,8 @@ impl SelectorExpr {
                 .fold(0, u64::wrapping_add)
                 .to_le_bytes()
         };
-        let accepted = |it: &Comparison| {
-            [Less, Equal, Greater].map(|order| u8::from(it.is_satisfied_by(order)))
+        let accepted = |comparison: &Comparison| {
+            [Less, Equal, Greater].map(|order| u8::from(comparison.is_satisfied_by(order)))
         };
         match self {
             Self::Any(nodes) => hash(1, &[&unordered(nodes)]),

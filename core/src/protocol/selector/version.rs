@@ -21,8 +21,10 @@ impl Version {
 
     /// Equal versions have the same hash.
     pub(super) fn hash_seeded(&self, seed: u64) -> u64 {
-        let numbers = self.0.iter().rev().skip_while(|it| **it == 0);
-        numbers.fold(seed, |hash, it| hash64_seeded(hash, &it.to_le_bytes()))
+        let numbers = self.0.iter().rev().skip_while(|number| **number == 0);
+        numbers.fold(seed, |hash, number| {
+            hash64_seeded(hash, &number.to_le_bytes())
+        })
     }
 
     /// How the value of a pair compares with this version. `None` unless it is an integer, or the

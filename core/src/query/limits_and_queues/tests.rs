@@ -13,7 +13,7 @@ fn machine(operations: impl IntoIterator<Item = Operation>) -> Machine {
     applied(&commands.collect::<Vec<Bytes>>())
 }
 
-fn limit((name, group): (&str, &str)) -> Operation {
+fn limit(name: &str, group: &str) -> Operation {
     let (name, group, max) = (name.into(), Group::from_text(group).unwrap(), Some(1));
     Operation::SetLimit { name, group, max }
 }
@@ -36,7 +36,7 @@ fn limits_are_listed_by_name_with_selectors_orders_and_cursors() {
         ("a/web", "repo=\"web\""),
         ("a/api", "repo=\"api\""),
     ];
-    let machine = machine(all.map(limit));
+    let machine = machine(all.map(|(name, group)| limit(name, group)));
     let names = |paging| {
         let mut query = LimitQuery {
             paging,
@@ -81,7 +81,7 @@ fn pages_of_items_have_each_item_once() {
         };
         let mut all = Vec::new();
         let now = ClusterTime::ZERO;
-        while let Some(item) = list_queue_items(&machine, (ZONE, &query), &PermittedLocks::ALL, now)
+        while let Some(item) = list_queue_items(&machine, ZONE, &query, &PermittedLocks::ALL, now)
             .rows
             .pop()
         {
@@ -101,7 +101,7 @@ fn lists_of_locks_show_reserved_pairs_only_if_their_selector_names_one() {
         mode: Mode::Shared,
     });
     let claim = Acquire::of(LockSet::new(parts.into()).unwrap(), Lifetime::Static);
-    let machine = machine([limit(("per-repo", "repo")), Operation::Acquire(claim)]);
+    let machine = machine([limit("per-repo", "repo"), Operation::Acquire(claim)]);
     let listed = |selector| {
         let listing = Listing {
             selector: Selector::parse(selector).ok(),

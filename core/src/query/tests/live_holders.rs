@@ -62,8 +62,8 @@ fn in_slices<T>(
 ) -> T {
     let mut progress = QueryProgress::default();
     loop {
-        let sight = PermittedLocks::ALL;
-        let reader = QueryReader::new(machine, ZoneId::default(), &sight, machine.stamp());
+        let visible = PermittedLocks::ALL;
+        let reader = QueryReader::new(machine, ZoneId::default(), &visible, machine.stamp());
         let slice = || query(reader, &mut progress, &mut ReadBudget::new(256));
         let (result, visits) = machine.measure_record_visits(slice);
         assert!((visits as u64) < 3 * EXPIRED, "{visits}");

@@ -41,11 +41,12 @@ impl ChangingMachine {
     fn search<T>(
         &mut self,
         mut slice: impl FnMut(QueryReader<'_>, &mut QueryProgress, &mut ReadBudget) -> Poll<T>,
-        (slices, change): (usize, fn(&mut Self)),
+        slices: usize,
+        change: fn(&mut Self),
     ) -> T {
-        let (mut progress, sight, mut done) = (QueryProgress::default(), PermittedLocks::ALL, 0);
+        let (mut progress, visible, mut done) = (QueryProgress::default(), PermittedLocks::ALL, 0);
         loop {
-            let reader = QueryReader::new(&self.0, ZONE, &sight, ClusterTime::ZERO);
+            let reader = QueryReader::new(&self.0, ZONE, &visible, ClusterTime::ZERO);
             if let Poll::Ready(page) = slice(reader, &mut progress, &mut ReadBudget::new(1)) {
                 assert!(done >= slices, "the change came before the end");
                 return page;
@@ -57,7 +58,7 @@ impl ChangingMachine {
         }
     }
 
-    fn list(&mut self, order: &str, change: (usize, fn(&mut Self))) -> (Vec<String>, bool) {
+    fn list(&mut self, order: &str, slices: usize, change: fn(&mut Self)) -> (Vec<String>, bool) {
         let listing = Listing {
             order: Order::parse(order).unwrap(),
             limit: 2,
@@ -65,6 +66,7 @@ impl ChangingMachine {
         };
         let page = self.search(
             |it, at, budget| it.poll_lock_list(&listing, None, at, budget),
+            slices,
             change,
         );
         (names(&page), page.more)
@@ -74,12 +76,9 @@ impl ChangingMachine {
 #[test]
 fn a_page_whose_rows_have_all_gone_continues_with_later_ones() {
     let mut state = ChangingMachine::with_claims(Limits::default(), "a b c d e");
-    let (names, more) = state.list(
-        "",
-        (2, |state| {
-            ["a", "b"].into_iter().for_each(|it| state.release(it))
-        }),
-    );
+    let (names, more) = state.list("", 2, |state| {
+        ["a", "b"].into_iter().for_each(|it| state.release(it))
+    });
     assert_eq!((names.concat(), more), ("cd".into(), true));
 }
 
@@ -87,10 +86,9 @@ fn a_page_whose_rows_have_all_gone_continues_with_later_ones() {
 #[test]
 fn rows_are_in_the_order_of_the_queues_that_they_show() {
     let mut state = ChangingMachine::with_claims(Limits::default(), "a a b c");
-    let (names, more) = state.list(
-        "waiting()",
-        (2, |state| (0..2).for_each(|_| state.claim("b"))),
-    );
+    let (names, more) = state.list("waiting()", 2, |state| {
+        (0..2).for_each(|_| state.claim("b"))
+    });
     assert_eq!((names.concat(), more), ("ba".into(), true));
 }
 
@@ -109,9 +107,8 @@ fn a_page_of_events_ends_before_those_that_are_forgotten_meanwhile() {
     };
     let page = state.search(
         |it, at, budget| it.poll_lock_events(&query, at, budget),
-        (1, |state| {
-            ["e", "f"].into_iter().for_each(|it| state.claim(it))
-        }),
+        1,
+        |state| ["e", "f"].into_iter().for_each(|it| state.claim(it)),
     );
     assert_eq!((page.transitions.len(), page.is_cut), (1, false));
     query.after = Some(page.upto);
@@ -143,7 +140,8 @@ fn owners_stay_with_their_events_and_count_for_the_size_of_a_page() {
         };
         let page = state.search(
             |it, at, budget| it.poll_lock_events(&query, at, budget),
-            (0, |_| ()),
+            0,
+            |_| (),
         );
         let mut bytes = 0;
         for (event, claimant) in page.events() {

@@ -20,7 +20,7 @@ fn detect_skew(own: impl Fn(u64) -> u64, others: &[&dyn Fn(u64) -> u64]) -> Vec<
         }
         for (node, clock) in (2..).zip(others) {
             let clock_ns = 77_000_000_000 + clock(round * 40) * 1_000_000;
-            watch.on_peer_clock(NodeId::new(node), clock_ns, (round, now), now);
+            watch.on_peer_clock(NodeId::new(node), clock_ns, round, now, now);
         }
     }
     found
@@ -69,7 +69,7 @@ fn rounds(samples: &[(u64, &[(u64, u64)])]) -> Vec<(NodeId, i64)> {
     for (number, (own, peer_clocks)) in (1..).zip(samples) {
         for (node, clock_ms) in *peer_clocks {
             let clock_ns = clock_ms * 1_000_000;
-            watch.on_peer_clock(NodeId::new(*node), clock_ns, (number, at(*own)), at(*own));
+            watch.on_peer_clock(NodeId::new(*node), clock_ns, number, at(*own), at(*own));
         }
     }
     watch.find_skewed_clocks(ME, at(10_000))
@@ -110,7 +110,7 @@ fn answers_belong_to_their_rounds() {
             let sent_at = at(number * 40);
             let clock_ns = number * 40_000_000 + u64::from(node == 3) * number * 4_000_000;
             let now = sent_at.plus(MS * late);
-            watch.on_peer_clock(NodeId::new(node), clock_ns, (number, sent_at), now);
+            watch.on_peer_clock(NodeId::new(node), clock_ns, number, sent_at, now);
         };
         if let Some(earlier) = number.checked_sub(2) {
             receive_pong(&mut watch, 3, earlier, 85);
@@ -127,7 +127,7 @@ fn a_server_that_restarted_is_no_witness() {
     for (number, own) in [(1, 0), (2, 9_900)] {
         for (node, clock_ms) in [(2, own), (3, own + own / 2)] {
             let clock_ns = clock_ms * 1_000_000;
-            watch.on_peer_clock(NodeId::new(node), clock_ns, (number, at(own)), at(own));
+            watch.on_peer_clock(NodeId::new(node), clock_ns, number, at(own), at(own));
         }
         watch.exclude_restarted_peer(NodeId::new(3));
     }
@@ -137,7 +137,7 @@ fn a_server_that_restarted_is_no_witness() {
 #[test]
 fn an_answer_that_came_late_says_nothing() {
     let mut watch = SkewDetector::new(at(0));
-    watch.on_peer_clock(NodeId::new(2), 5, (1, at(10)), at(111));
+    watch.on_peer_clock(NodeId::new(2), 5, 1, at(10), at(111));
     assert!(watch.open.is_empty());
 }
 
@@ -149,8 +149,8 @@ fn a_higher_election_timeout_lets_distant_clocks_be_compared() {
         let mut found = Vec::new();
         for ms in (0..21_000).step_by(40) {
             let now = at(ms + round_trip_ms);
-            watch.on_peer_clock(NodeId::new(2), ms * 1_000_000, (ms, at(ms)), now);
-            watch.on_peer_clock(NodeId::new(3), ms * 2_000_000, (ms, at(ms)), now);
+            watch.on_peer_clock(NodeId::new(2), ms * 1_000_000, ms, at(ms), now);
+            watch.on_peer_clock(NodeId::new(3), ms * 2_000_000, ms, at(ms), now);
             found.extend(watch.find_skewed_clocks(ME, now));
         }
         assert_eq!(found.len(), alarms, "{timeout_ms}, {round_trip_ms}");

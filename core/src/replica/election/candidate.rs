@@ -147,7 +147,8 @@ impl Preparing {
         let missing = self.tally.first_missing_slot(voter)?;
         let took = self.retries.get(&voter).map(|retry| now.since(retry.first));
         let pause = PING_INTERVAL.max(took.unwrap_or_default() * 2);
-        let (first, last) = (now, now);
+        let first = now;
+        let last = now;
         self.retries
             .insert(voter, PrepareRetry { first, last, pause });
         self.parts_until = self.parts_until.max(now.plus(pause));

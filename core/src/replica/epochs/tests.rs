@@ -271,7 +271,7 @@ fn the_time_of_a_leader_ends_with_its_epoch() {
         round: 1,
         beat,
         decided: Slot::new(1),
-        mark: ConfigVersion::default(),
+        config_version: ConfigVersion::default(),
         digest: None,
     };
     receive(&mut replica, 3, ping);
@@ -323,7 +323,7 @@ fn a_pong_tells_of_what_is_on_the_disk_alone() {
             round: 1,
             beat: LeaderBeat::default(),
             decided: Slot::new(2),
-            mark: ConfigVersion::default(),
+            config_version: ConfigVersion::default(),
             digest: None,
         };
         let out = receive(replica, 2, ping);

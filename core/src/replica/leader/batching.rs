@@ -38,7 +38,7 @@ impl BatchingStats {
     pub(super) fn on_decided(&mut self, took: Duration) {
         let aged = self
             .shortest
-            .map(|it| it + it.max(NEAR_COMMIT_LATENCY) / AGING);
+            .map(|latency| latency + latency.max(NEAR_COMMIT_LATENCY) / AGING);
         self.shortest = Some(aged.unwrap_or(took).min(took));
     }
 }

@@ -30,7 +30,10 @@ impl DeferredAccepts {
 
 impl LeaderState {
     pub(in crate::replica) fn deferred_accepts_deadline(&self) -> Option<HostTime> {
-        let waiting = self.progress.values().filter_map(|it| it.deferred.since);
+        let waiting = self
+            .progress
+            .values()
+            .filter_map(|progress| progress.deferred.since);
         self.deferral.deadline(waiting.min()?)
     }
 }
@@ -87,7 +90,10 @@ impl Replica {
     /// may be deferred. That needs each of them to have all decided entries: otherwise it is down, slow
     /// or catching up.
     fn last_needed_follower(&self) -> Option<NodeId> {
-        let leading = self.role.leading().filter(|it| it.deferral.is_active())?;
+        let leading = self
+            .role
+            .leading()
+            .filter(|leading| leading.deferral.is_active())?;
         let keeps_up =
             |node: &NodeId| leading.acked_slot(*node, self.config.me()) >= leading.commit;
         let voters = self.voting_peers().map(|(node, _)| node);

@@ -98,7 +98,9 @@ impl ProposalQueue {
         most: usize,
         was_stalled: bool,
     ) -> (EntryBuilder, Vec<TraceId>) {
-        let (mut builder, mut traces, mut spent) = (EntryBuilder::default(), Vec::new(), 0);
+        let mut builder = EntryBuilder::default();
+        let mut traces = Vec::new();
+        let mut spent = 0;
         while builder.len() < most {
             let is_urgent = was_stalled && self.sorted.prioritize_renewal();
             let Some((one, cost)) = self.sorted.front() else {

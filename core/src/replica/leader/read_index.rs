@@ -83,7 +83,8 @@ impl Replica {
         if !self.reads.waiting.is_empty() && !self.rounds.is_due(self.now) {
             return;
         }
-        let (slot, round) = (leading.commit_slot(), self.rounds.round() + 1);
+        let slot = leading.commit_slot();
+        let round = self.rounds.round() + 1;
         let fresh = core::mem::take(&mut self.reads.unassigned);
         let waiting = fresh.into_iter().map(|origin| PendingRead {
             round,

@@ -135,7 +135,10 @@ impl Replica {
             if progress.deferred.is_waiting() {
                 continue;
             }
-            let disk_latency = self.peers.get(peer).map(|it| it.fitness.disk_latency());
+            let disk_latency = self
+                .peers
+                .get(peer)
+                .map(|state| state.fitness.disk_latency());
             let window = if disk_latency >= Some(DISK_TIMEOUT) {
                 IN_FLIGHT_TO_HUNG_DISK
             } else {
@@ -249,7 +252,8 @@ impl FollowerProgress {
 /// Consecutive entries from `first` on, as many as fit one message.
 fn collect_entries(log: &MemoryLog, first: Slot, next: Slot, bytes_max: usize) -> Vec<Entry> {
     let mut entries = Vec::new();
-    let (mut slot, mut bytes) = (first, 0);
+    let mut slot = first;
+    let mut bytes = 0;
     while slot < next
         && let Some(entry) = log.entry(slot)
     {

@@ -106,7 +106,8 @@ impl Replica {
     /// Compares the clocks of all servers and reports wrong ones. A leader whose own clock is wrong
     /// transfers its lead: a fast clock can be outvoted, a slow one cannot.
     pub(in crate::replica) fn check_clock_skew(&mut self, out: &mut Vec<Effect>) {
-        let (now, me) = (self.now, self.config.me());
+        let now = self.now;
+        let me = self.config.me();
         let Role::Leading(leading) = &mut self.role else {
             return;
         };
@@ -186,10 +187,8 @@ impl Replica {
     }
 
     fn track_leader_failures(&mut self) {
-        let (known, alive) = (
-            self.election.freshest_beat().ballot,
-            self.leader().is_some(),
-        );
+        let known = self.election.freshest_beat().ballot;
+        let alive = self.leader().is_some();
         let config = &self.config;
         let yields = |before, after| {
             let is_nearer =

@@ -72,7 +72,8 @@ pub(super) fn read_group<'a>(
     start: GroupStart,
 ) -> Result<IntactGroup<'a>, BrokenGroup> {
     let mut records = Vec::new();
-    let (mut at, mut chain) = (start.records, start.chain);
+    let mut at = start.records;
+    let mut chain = start.chain;
     loop {
         let broken = |problem| BrokenGroup { at, problem };
         let found = read_record_at(segment.bytes, at, segment.first_lsn, segment.seed, chain)

@@ -75,8 +75,8 @@ schema! { native_answers [messages!] {
             n::REJECTED
         }
         // Only HTTP asks for this.
-        Answer::Configured { mark } => {
-            mark.change.get().put(out, n::CONFIG_ID);
+        Answer::Configured { config_version } => {
+            config_version.change.get().put(out, n::CONFIG_ID);
             n::CONFIGURE
         }
     }
@@ -349,9 +349,9 @@ pub(super) const fn is_final_reply(reply: &Reply) -> bool {
 /// Writes the version of the shared configuration that the server has. A client with an earlier
 /// version then asks for the servers.
 pub(super) fn put_config_version(out: &mut BytesMut, shared: &SharedConfig) {
-    let mark = shared.version();
-    put_int(out, n::CONFIG_ID, mark.change.get());
-    put_int(out, n::CONFIG_HASH, mark.hash);
+    let config_version = shared.version();
+    put_int(out, n::CONFIG_ID, config_version.change.get());
+    put_int(out, n::CONFIG_HASH, config_version.hash);
 }
 
 const fn failure_opcode(execute: u16) -> u16 {

@@ -112,10 +112,10 @@ impl Handover {
     /// `NotReady::OtherGroup` if the client may learn that the zone exists. `None` if it is invalid.
     pub fn dry_run(&self) -> Option<Request> {
         let mut request = *self.request.clone()?;
-        if !request.ask.is_query() {
-            let ask = Box::new(request.ask);
+        if !request.body.is_query() {
+            let body = Box::new(request.body);
             let is_stale = true;
-            request.ask = ClientRequest::Explain { ask, is_stale };
+            request.body = ClientRequest::Explain { body, is_stale };
         }
         Some(request)
     }
@@ -132,8 +132,12 @@ impl Handover {
 
     /// Writes what the client gets before the owner's first answer: where it can connect without a detour.
     pub fn write_owner_addresses(servers: &[Member], out: &mut BytesMut) {
-        let servers = servers.iter().filter(|it| it.is_advertised());
-        put_addresses(out, n::OWNER_ADDRESSES, servers.map(|it| &*it.client));
+        let servers = servers.iter().filter(|server| server.is_advertised());
+        put_addresses(
+            out,
+            n::OWNER_ADDRESSES,
+            servers.map(|server| &*server.client),
+        );
     }
 
     /// Removes up to `count` answers from the front of `bytes`. Returns how many are still to come. The

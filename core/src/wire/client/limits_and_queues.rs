@@ -133,7 +133,7 @@ impl Field for ItemState {
     }
 
     fn get_optional(from: &Registers, register: u16) -> Result<Option<Self>, RegisterError> {
-        let known = |number| Self::ALL.into_iter().find(|it| it.number() == number);
+        let known = |number| Self::ALL.into_iter().find(|state| state.number() == number);
         let state = |number| known(number).ok_or(bad_value(register, "no such state"));
         u8::get_optional(from, register)?.map(state).transpose()
     }

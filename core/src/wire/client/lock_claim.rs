@@ -107,10 +107,12 @@ pub(super) fn put_acquire<B: BufMut>(out: &mut B, claim: &Acquire) -> u16 {
     let holder = &claim.holder;
     let wait_ms = &claim.wait_ms;
     claim.parts.put(out, n::ADD_KEY);
-    put_options(out, claim, |it| it == n::VALUE);
+    put_options(out, claim, |register| register == n::VALUE);
     claim.life.put(out, n::LIFE);
     put_field!(out, holder: [HOLDER]);
-    put_options(out, claim, |it| it != n::VALUE && !is_last(it));
+    put_options(out, claim, |register| {
+        register != n::VALUE && !is_last(register)
+    });
     put_field!(out, wait_ms: [LOCK_WAIT_TIMEOUT_MS]);
     put_options(out, claim, is_last);
     match claim.owner {

@@ -59,7 +59,8 @@ pub(super) struct HolderRow {
 
 impl HolderRow {
     pub(super) fn get(from: &Registers) -> Result<Self, RegisterError> {
-        let (view, blocker) = (HolderView::get_fields(from)?, Blocker::get_fields(from)?);
+        let view = HolderView::get_fields(from)?;
+        let blocker = Blocker::get_fields(from)?;
         Ok(Self { view, blocker })
     }
 }

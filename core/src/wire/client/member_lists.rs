@@ -68,14 +68,21 @@ impl MemberListWriter {
         if self.sent.replace(version) == Some(version) {
             return;
         }
-        let members = config.members().iter().filter(|it| it.is_advertised());
+        let members = config
+            .members()
+            .iter()
+            .filter(|member| member.is_advertised());
         put_flag(out, n::DEV, self.is_dev);
         put_addresses(
             out,
             n::MEMBER_HTTP_ADDRESSES,
-            members.clone().map(|it| &*it.http),
+            members.clone().map(|member| &*member.http),
         );
-        put_addresses(out, n::MEMBER_ADDRESSES, members.map(|it| &*it.client));
+        put_addresses(
+            out,
+            n::MEMBER_ADDRESSES,
+            members.map(|member| &*member.client),
+        );
     }
 }
 

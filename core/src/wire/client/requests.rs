@@ -20,7 +20,7 @@ use alloc::boxed::Box;
 use alloc::string::String;
 use bytes::BufMut;
 
-schema! { native_asks [messages!] {
+schema! { native_requests [messages!] {
     {
         CONVERT Convert(Convert { parts, fence, session, token, bound, wait_ms })
             = parts:ADD_KEY fence:FENCE session:(SESSION_ID) token:UNLOCK_TOKEN
@@ -49,15 +49,15 @@ schema! { native_asks [messages!] {
             put_flag(out, n::STALE, true);
             put_query(out, query)
         }
-        ClientRequest::Explain { ask, is_stale } => {
-            let explained = put_operation(out, ask);
+        ClientRequest::Explain { body, is_stale } => {
+            let explained = put_operation(out, body);
             put_int(out, n::EXPLAINED, explained.into());
             put_flag(out, n::STALE, *is_stale);
             n::EXPLAIN
         }
         ClientRequest::Watch(watch) => put_watch(out, watch),
         // The zone was written before.
-        ClientRequest::Elsewhere { ask, .. } => put_operation(out, ask),
+        ClientRequest::Elsewhere { body, .. } => put_operation(out, body),
         // Servers refuse this command, because operators use HTTP.
         ClientRequest::Admin(_) => n::CONFIGURE,
     }
@@ -70,7 +70,7 @@ schema! { native_asks [messages!] {
         }
         n::WRITE => read_write_request(registers)?,
         n::EXPLAIN => ClientRequest::Explain {
-            ask: Box::new(read_request_body(registers, read_explained_opcode(registers)?)?),
+            body: Box::new(read_request_body(registers, read_explained_opcode(registers)?)?),
             is_stale: registers.flag(n::STALE)?,
         },
         n::PLACE | n::WATCH if registers.int(n::LOCK_WAIT_TIMEOUT_MS) > Some(0) => {
@@ -216,11 +216,11 @@ pub(super) fn read_request(
             follows: Field::get(registers, n::RENEWAL)?,
             asks_again: false,
         },
-        ask: if zone.is_none() {
+        body: if zone.is_none() {
             let zone = registers.text(n::ZONE).cloned().unwrap_or_default();
             let zone = String::from_utf8_lossy(&zone).into_owned();
             let body = Box::new(body);
-            ClientRequest::Elsewhere { zone, ask: body }
+            ClientRequest::Elsewhere { zone, body }
         } else {
             body
         },

@@ -156,7 +156,10 @@ impl ServerConnection {
 
     /// About how much memory the commands take that are not executed yet.
     pub fn buffered_bytes(&self) -> usize {
-        let recorded = self.prologue.as_ref().map_or(0, |it| it.recorded_bytes());
+        let recorded = self
+            .prologue
+            .as_ref()
+            .map_or(0, |prologue| prologue.recorded_bytes());
         recorded
             + self
                 .streams
@@ -276,7 +279,7 @@ impl ServerConnection {
         let registers = self.current_stream_registers();
         let request = requests::read_request(registers, config.shared(), command.number).ok();
         let mut request =
-            request.filter(|it| self.check_session_proved(it, command.number).is_ok());
+            request.filter(|request| self.check_session_proved(request, command.number).is_ok());
         if let Some(request) = &mut request {
             self.set_identity_of(request);
         }
@@ -455,7 +458,7 @@ impl ServerConnection {
             n::HELLO => self.on_hello(config, to, out),
             _ => match self.read_and_track_request(config, execute, to) {
                 Ok(incoming) => {
-                    if self.first_zone.is_none() && incoming.request.ask.is_of_zone() {
+                    if self.first_zone.is_none() && incoming.request.body.is_of_zone() {
                         self.first_zone = Some(incoming.request.zone);
                     }
                     requests.push(incoming);
@@ -505,23 +508,23 @@ impl ServerConnection {
             self.principal = Identity::of_api_key(&key).principal;
         }
         self.set_identity_of(&mut request);
-        request.timing.arrived = self.arrived.map(|it| it.minus(self.forwarded_age));
-        let (number, session) = (
-            self.next_number,
-            Field::get(self.current_stream_registers(), n::SESSION_ID)?,
-        );
+        request.timing.arrived = self
+            .arrived
+            .map(|arrived| arrived.minus(self.forwarded_age));
+        let number = self.next_number;
+        let session = Field::get(self.current_stream_registers(), n::SESSION_ID)?;
         self.next_number += 1;
         let open = OpenRequest {
             to,
             execute,
             session,
             is_stale: matches!(
-                request.ask,
+                request.body,
                 ClientRequest::Stale(_)
                     | ClientRequest::Watch(_)
                     | ClientRequest::Explain { is_stale: true, .. }
             ),
-            may_prove: can_prove_session(&request.ask),
+            may_prove: can_prove_session(&request.body),
             bound_key: Field::get(self.current_stream_registers(), n::UNLOCK_PUBLIC_KEY)?,
         };
         self.open.insert(number, open);
@@ -540,7 +543,7 @@ impl ServerConnection {
         request: &Request,
         execute: u16,
     ) -> Result<(), RegisterError> {
-        let body = request.ask.inner();
+        let body = request.body.inner();
         let requested = || self.open.values().filter(|open| open.may_prove).count();
         if can_prove_session(body) && !self.proved.try_reserve(requested()) {
             let reason = "a connection has at most 64 sessions";

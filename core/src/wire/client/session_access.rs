@@ -31,7 +31,8 @@ impl ProvedSessions {
 
     /// Adds a session, with its ttl if that is known.
     pub(super) fn insert(&mut self, session: SessionId, ttl_ms: Option<u64>) {
-        let (last, ttl_ms) = (self.now, ttl_ms.unwrap_or(TTL_MS_DEFAULT));
+        let last = self.now;
+        let ttl_ms = ttl_ms.unwrap_or(TTL_MS_DEFAULT);
         self.sessions.insert(
             session,
             SessionUsage {

@@ -288,11 +288,13 @@ impl Registers {
 
     /// Adds the key and mode in the registers to the claim.
     pub(super) fn add_key_to_claim(&mut self) -> Result<(), RegisterError> {
-        let (key, mode) = (self.lock_key()?, self.mode()?);
+        let key = self.lock_key()?;
+        let mode = self.mode()?;
         self.parts.push(Part { key, mode });
         self.retain(|number| !PER_KEY_REGISTERS.contains(&number));
         // The limits are checked for each key, so that no more is kept than a claim may have.
-        let (count, bytes) = (self.parts.len(), self.parts.iter());
+        let count = self.parts.len();
+        let bytes = self.parts.iter();
         let len = bytes.map(|part| part.key.as_bytes().len()).sum();
         if count > CLAIM_KEYS_MAX || len > KEY_BYTES_MAX {
             self.parts.clear();
@@ -322,7 +324,8 @@ impl Registers {
         }
         let mut parts = self.parts.clone();
         if PER_KEY_REGISTERS.iter().any(|number| self.has(*number)) {
-            let (key, mode) = (self.lock_key()?, self.mode()?);
+            let key = self.lock_key()?;
+            let mode = self.mode()?;
             parts.push(Part { key, mode });
         }
         LockSet::new(parts).map_err(lock_set_error)

@@ -68,7 +68,7 @@ macro_rules! heads {
 
 // The order of the rows is their number on the wire, from 0. New ones go to the end.
 heads! {
-    Ping(round: u64, beat: LeaderBeat, decided: Slot, mark: ConfigVersion, digest: Option<StateDigest>);
+    Ping(round: u64, beat: LeaderBeat, decided: Slot, config_version: ConfigVersion, digest: Option<StateDigest>);
     Pong(round: u64, promised: Ballot, beat: LeaderBeat, decided: Slot, clock_ns: u64, fitness: Fitness);
     PreVote(ballot: Ballot, decided: Slot);
     PreVoteReply(ballot: Ballot, granted: bool, promised: Ballot);

@@ -33,7 +33,7 @@ pub struct Hello {
     /// The sender's epoch.
     pub epoch: Epoch,
     /// The version of the sender's shared configuration.
-    pub mark: ConfigVersion,
+    pub config_version: ConfigVersion,
     /// The highest level that the sender knows, or zero from the programs of levels 1 and 2. It is
     /// sent in the frame's header.
     #[serde(skip)]
@@ -79,7 +79,8 @@ impl Hello {
 
     /// Checks that a later frame has this sender's header.
     pub fn check_header(&self, found: &FrameHeader) -> Result<(), FrameError> {
-        let (expected, found) = (self.header(), *found);
+        let expected = self.header();
+        let found = *found;
         if expected == found {
             Ok(())
         } else {
@@ -247,7 +248,7 @@ impl PeerHandshake {
             incarnation: self.incarnation,
             boot: self.boot,
             epoch: self.config.epoch(),
-            mark: self.config.shared().version(),
+            config_version: self.config.shared().version(),
             level: Level::LATEST.get().into(),
         }
     }
@@ -271,11 +272,12 @@ impl PeerHandshake {
             incarnation: message.incarnation,
             boot: Boot::new(0),
             epoch: Epoch::new(0),
-            mark: self.config.shared().genesis_version(),
+            config_version: self.config.shared().genesis_version(),
             level: 0,
         };
         self.check_membership(&hello)?;
-        let (node, found) = (message.node, message.incarnation);
+        let node = message.node;
+        let found = message.incarnation;
         match self.known.get(&node) {
             None => Err(HelloRefusal::Stands { node }),
             Some((expected, _)) if *expected != found => Err(HelloRefusal::Incarnation {
@@ -330,7 +332,8 @@ impl PeerHandshake {
     /// other refusals are more useful.
     fn check_config_version(&self, hello: &Hello) -> Result<(), HelloRefusal> {
         // A peer with an older configuration is let in and catches up.
-        let (expected, found) = (self.config.shared().version(), hello.mark);
+        let expected = self.config.shared().version();
+        let found = hello.config_version;
         match self.config.shared().relation_of(found) {
             ConfigRelation::Forked => Err(HelloRefusal::Forked { expected, found }),
             ConfigRelation::Same | ConfigRelation::Behind | ConfigRelation::Ahead => Ok(()),
@@ -339,16 +342,19 @@ impl PeerHandshake {
 
     /// Checks that the peer is a member of this cluster and looks for this server.
     fn check_membership(&self, hello: &Hello) -> Result<(), HelloRefusal> {
-        let (expected, found) = (VERSION, hello.version);
+        let expected = VERSION;
+        let found = hello.version;
         if expected != found {
             return Err(HelloRefusal::Version { expected, found });
         }
-        let (expected, found) = (self.config.cluster(), hello.cluster);
+        let expected = self.config.cluster();
+        let found = hello.cluster;
         if expected != found {
             return Err(HelloRefusal::Cluster { expected, found });
         }
         self.check_member(hello)?;
-        let (expected, found) = (self.config.me(), hello.to);
+        let expected = self.config.me();
+        let found = hello.to;
         if expected != found {
             return Err(HelloRefusal::NotMe { expected, found });
         }
@@ -379,7 +385,7 @@ impl PeerHandshake {
         }
         // The peer knows a change that this server has missed. After a long absence it may be the
         // server to learn that change from.
-        match shared.relation_of(hello.mark) {
+        match shared.relation_of(hello.config_version) {
             ConfigRelation::Ahead => Ok(()),
             _ if shared.member(node).is_some() => Err(HelloRefusal::NotApproved { node }),
             ConfigRelation::Same | ConfigRelation::Behind | ConfigRelation::Forked => {

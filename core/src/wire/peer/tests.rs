@@ -81,10 +81,10 @@ fn samples() -> Vec<(&'static str, Message)> {
     let stamp = ClusterTime::from_nanos(77);
     let observed = ObservedTime { ballot: ballot(5), stamp };
     let started = LeadershipStart { ballot: ballot(4), slot: slot(4) };
-    let mark = ConfigVersion { change: ChangeId::new(5), hash: 300 };
+    let config_version = ConfigVersion { change: ChangeId::new(5), hash: 300 };
     vec![
-        ("ping", Message::Ping { round: 1, beat: beat(), decided: slot(7), mark, digest: None }),
-        ("ping_digest", Message::Ping { round: 1, beat: beat(), decided: slot(7), mark, digest: Some(StateDigest { slot: slot(256), hash: 5 }) }),
+        ("ping", Message::Ping { round: 1, beat: beat(), decided: slot(7), config_version, digest: None }),
+        ("ping_digest", Message::Ping { round: 1, beat: beat(), decided: slot(7), config_version, digest: Some(StateDigest { slot: slot(256), hash: 5 }) }),
         ("pong", Message::Pong { round: 1, promised: ballot(6), beat: beat(), decided: slot(7), clock_ns: 12_345, fitness: fitness() }),
         ("pre_vote", Message::PreVote { ballot: ballot(6), decided: slot(7) }),
         ("pre_vote_reply", Message::PreVoteReply { ballot: ballot(6), granted: false, promised: ballot(7) }),

@@ -1,7 +1,7 @@
 //! The servers that take the requests, and their numbers.
 
 use super::{Clients, command};
-use crate::strategy::{LATE, RequestSpec, Server, TimedRequest};
+use crate::strategy::{LATE, Recency, RequestSpec, Server, TimedRequest};
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, Fence, NodeId, SessionId, TicketId, ZoneId};
 use tenure_core::base::time::ClusterTime;
@@ -10,8 +10,8 @@ use tenure_core::protocol::command::{
     Command, CommandId, Lifetime, Operation, RetryIdentity, UndeliveredGrant, Validity,
 };
 
-/// Now and then all servers restart, and number their commands from the beginning.
-const BOOT: u64 = 64;
+/// After this many commands all servers restart, and number their commands from the beginning.
+const COMMANDS_PER_BOOT: u64 = 64;
 
 /// The answer to a client that can ask again: a grant.
 pub(super) struct RetryableGrant {
@@ -35,7 +35,7 @@ impl Clients {
                 let Server { node, late } = *by;
                 (
                     u64::from(node),
-                    u64::from(late).min(self.command_ids % BOOT),
+                    u64::from(late).min(self.command_ids % COMMANDS_PER_BOOT),
                 )
             }
             _ => (1 + self.command_ids % 2, 0),
@@ -43,15 +43,15 @@ impl Clients {
         let nth = self.command_ids - late;
         CommandId {
             node: NodeId::new(node),
-            boot: Boot::new(1 + nth / BOOT),
-            seq: 1 + nth % BOOT * u64::from(LATE) + late,
+            boot: Boot::new(1 + nth / COMMANDS_PER_BOOT),
+            seq: 1 + nth % COMMANDS_PER_BOOT * u64::from(LATE) + late,
         }
     }
 
     /// Sets until when a command may take effect. Commands that servers send on their own have no
     /// limit, and in the first level no command has one.
     pub(super) fn set_times(&self, command: &mut Command, timed: &TimedRequest, now: u64) {
-        let own = matches!(
+        let is_from_server = matches!(
             command.operation,
             Operation::Confirm { .. }
                 | Operation::ExtendOffer { .. }
@@ -61,15 +61,18 @@ impl Clients {
                 | Operation::Unheard { .. }
         );
         command.validity = Validity::ALWAYS;
-        if let (false, Some(off)) = (own || self.level < Level::IN_TIME, timed.until) {
-            command.validity.until = ClusterTime::from_nanos(now.saturating_add_signed(off));
+        if let Some(offset) = timed.until
+            && !is_from_server
+            && self.level >= Level::IN_TIME
+        {
+            command.validity.until = ClusterTime::from_nanos(now.saturating_add_signed(offset));
         }
         self.name_predecessor(command, &timed.spec);
     }
 
     /// Lets a renewal name what it follows: the present state of its lease, another one, or none.
     fn name_predecessor(&self, command: &mut Command, spec: &RequestSpec) {
-        let (Operation::Renew { fence, .. }, RequestSpec::Renew { knows, .. }) =
+        let (Operation::Renew { fence, .. }, RequestSpec::Renew { known_lease, .. }) =
             (&command.operation, spec)
         else {
             return;
@@ -77,11 +80,11 @@ impl Clients {
         let mut all = self.leases.iter();
         let lease = all.find(|lease| lease.grant == (command.zone, *fence));
         let (ends, renewals) = lease.map_or((0, 0), |lease| (lease.ends, lease.renewals));
-        let (end, renewal) = match knows {
-            0 => (Some(0), Some(renewals + 1)),
-            1 => (Some(ends.saturating_sub(1)), renewals.checked_sub(1)),
-            2 | 3 => (None, None),
-            _ => (Some(ends), Some(renewals)),
+        let (end, renewal) = match known_lease {
+            Recency::Latest => (Some(ends), Some(renewals)),
+            Recency::Previous => (Some(ends.saturating_sub(1)), renewals.checked_sub(1)),
+            Recency::Impossible => (Some(0), Some(renewals + 1)),
+            Recency::Unknown => (None, None),
         };
         // A command of an earlier level may be applied after the level has risen.
         if self.level >= Level::IN_TIME {
@@ -176,7 +179,7 @@ impl Clients {
 
     /// The number of the last request for a claim that this server took, or of an earlier one, or
     /// none.
-    pub(super) fn last_request(&self, ticket: TicketId, by: Server, last: u8) -> Option<u64> {
+    pub(super) fn last_request(&self, ticket: TicketId, by: Server, known: Recency) -> Option<u64> {
         if self.level < Level::IN_TIME {
             return None;
         }
@@ -185,10 +188,10 @@ impl Clients {
         };
         let request = self.requests.iter().rev().find(here);
         let number = request.map_or(0, |(_, command_id)| command_id.seq);
-        Some(match last {
-            0 => 0,
-            1 => number.saturating_sub(1),
-            _ => number,
+        Some(match known {
+            Recency::Latest => number,
+            Recency::Previous => number.saturating_sub(1),
+            Recency::Impossible | Recency::Unknown => 0,
         })
     }
 }

@@ -8,12 +8,12 @@ use tenure_core::protocol::command::{Command, Operation};
 impl Ledger {
     /// Records a change of the configuration. A retry gets the change that was made and makes no
     /// new one.
-    pub(super) fn on_configured(&mut self, command: &Command, mark: ConfigVersion) {
+    pub(super) fn on_configured(&mut self, command: &Command, config_version: ConfigVersion) {
         if let Operation::Configure(configure) = &command.operation
             && let Change::Access { access, .. } = configure.change
-            && mark.change > self.configured
+            && config_version.change > self.configured
         {
-            self.configured = mark.change;
+            self.configured = config_version.change;
             self.access = access;
         }
     }

@@ -86,7 +86,7 @@ impl Ledger {
                 remaining_ms,
                 ..
             } if !matches!(command.operation, Operation::Unheard { .. }) => {
-                self.on_lease_renewed(command, *fence, (*ttl_ms, *remaining_ms), *revoked_ms)
+                self.on_lease_renewed(command, *fence, *ttl_ms, *remaining_ms, *revoked_ms)
             }
             Answer::KeptAlive {
                 session,
@@ -144,8 +144,8 @@ impl Ledger {
             Answer::Passed { .. } | Answer::Refused(Refusal::FenceBehind { .. }) => {
                 self.on_gate_answer(command, answer)
             }
-            Answer::Configured { mark } => {
-                self.on_configured(command, *mark);
+            Answer::Configured { config_version } => {
+                self.on_configured(command, *config_version);
                 Ok(())
             }
             Answer::Written { version } | Answer::TagsEdited { version, .. } => {

@@ -92,7 +92,8 @@ impl Ledger {
         &mut self,
         command: &Command,
         fence: Fence,
-        (ttl_ms, remaining_ms): (u64, Option<u64>),
+        ttl_ms: u64,
+        remaining_ms: Option<u64>,
         revoked_ms: Option<u64>,
     ) -> Checked {
         let (now, floor) = (self.now, self.grace_floor());

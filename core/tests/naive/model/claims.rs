@@ -34,7 +34,8 @@ impl Zone {
         let session = session_of(command.client);
         let callers = ClientPresence::from_command(command);
         let whole = ticket(
-            (session, callers.clone()),
+            session,
+            callers.clone(),
             claim,
             claim.parts.clone(),
             now,
@@ -55,7 +56,7 @@ impl Zone {
             Ok(parts) if closed.is_empty() => parts,
             Ok(_) | Err(_) => return reported_or_first(&closed, reported).expect("a reason"),
         };
-        let mut ticket = ticket((session, callers), claim, parts, now, reported);
+        let mut ticket = ticket(session, callers, claim, parts, now, reported);
         ticket.count = self.count_of(claim);
         if ticket.holder.is_empty() {
             ticket.holder = self.default_holder_name(session);
@@ -399,7 +400,8 @@ impl Zone {
 
 /// The ticket of a claim that would wait for these of its locks.
 fn ticket(
-    (session, callers): (Option<SessionId>, ClientPresence),
+    session: Option<SessionId>,
+    callers: ClientPresence,
     claim: &Acquire,
     parts: LockSet,
     now: Nanos,

@@ -15,8 +15,10 @@ impl Model {
         is_late: bool,
         reported: Option<&Answer>,
     ) -> Answer {
-        if let Some((_, mark)) = self.changes.iter().find(|(made, _)| made == configure) {
-            return Answer::Configured { mark: *mark };
+        if let Some((_, config_version)) = self.changes.iter().find(|(made, _)| made == configure) {
+            return Answer::Configured {
+                config_version: *config_version,
+            };
         }
         let mut reasons = Vec::new();
         if is_late {
@@ -30,14 +32,16 @@ impl Model {
         if let Some(answer) = reported_or_first(&reasons, reported) {
             return answer;
         }
-        let (Some(Answer::Configured { mark }), Change::Access { access, .. }) =
+        let (Some(Answer::Configured { config_version }), Change::Access { access, .. }) =
             (reported, &configure.change)
         else {
             panic!("a change that fits is made, and only zones are closed: {reported:?}");
         };
-        self.changes.push((configure.clone(), *mark));
+        self.changes.push((configure.clone(), *config_version));
         // The first zone is the one that has its name from the beginning.
         self.zones[0].access = *access;
-        Answer::Configured { mark: *mark }
+        Answer::Configured {
+            config_version: *config_version,
+        }
     }
 }

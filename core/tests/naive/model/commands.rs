@@ -128,7 +128,7 @@ impl Zone {
         if !self.tracks_presence_of(ticket) {
             return Answer::Refused(Refusal::NoSuchTicket);
         }
-        self.on_client_left(ticket, last, returns, (now, limits), seen, emitted);
+        self.on_client_left(ticket, last, returns, now, limits, seen, emitted);
         self.serve(now, limits, seen, emitted);
         self.answer_report(ticket, seen.answer(command.command_id))
     }

@@ -101,7 +101,7 @@ impl Zone {
                 continue;
             }
             self.apply_taints(id, now, limits);
-            self.refuse_deadlocked((now, limits), seen, emitted);
+            self.refuse_deadlocked(now, limits, seen, emitted);
             self.end_wait_if_over(id, now, seen, emitted);
         }
     }

@@ -22,7 +22,7 @@ impl Zone {
         emitted: &mut Vec<Event>,
     ) {
         self.late = false;
-        self.refuse_deadlocked((now, limits), seen, emitted);
+        self.refuse_deadlocked(now, limits, seen, emitted);
         self.end_orphaned_conversions(now, emitted);
         while self.serve_one(true, now, limits, seen, emitted)
             || self.serve_one(false, now, limits, seen, emitted)
@@ -77,7 +77,7 @@ impl Zone {
                     return true;
                 }
                 if self.needs_offer(&ticket) {
-                    if !self.keep_turn_if_present(&ticket, (now, limits), seen, emitted) {
+                    if !self.keep_turn_if_present(&ticket, now, limits, seen, emitted) {
                         return true;
                     }
                     self.offer(id, parts, now);

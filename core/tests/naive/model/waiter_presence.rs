@@ -227,7 +227,8 @@ impl Zone {
     pub(super) fn keep_turn_if_present(
         &mut self,
         ticket: &Ticket,
-        (now, limits): (Nanos, &Limits),
+        now: Nanos,
+        limits: &Limits,
         seen: &MachineChoices<'_>,
         emitted: &mut Vec<Event>,
     ) -> bool {
@@ -346,7 +347,8 @@ impl Zone {
     /// Refuses the claims that returned into a cycle.
     pub(super) fn refuse_deadlocked(
         &mut self,
-        (now, limits): (Nanos, &Limits),
+        now: Nanos,
+        limits: &Limits,
         seen: &MachineChoices<'_>,
         emitted: &mut Vec<Event>,
     ) {
@@ -384,7 +386,8 @@ impl Zone {
         id: TicketId,
         last: CommandId,
         returns: bool,
-        (now, limits): (Nanos, &Limits),
+        now: Nanos,
+        limits: &Limits,
         seen: &MachineChoices<'_>,
         emitted: &mut Vec<Event>,
     ) {

@@ -6,8 +6,8 @@ use super::contention::{
     open, plain_claim, pool_taint_target, session, taint,
 };
 use super::{
-    Claim, Contention, INVALID_KINDS, RequestSpec, RetryKind, Sender, Step, Steps, TaintTarget,
-    server, step,
+    Claim, Contention, INVALID_KINDS, Recency, RequestSpec, RetryKind, Sender, Step, Steps,
+    TaintTarget, server, step,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -156,7 +156,7 @@ const fn longest_renewal(grant: u8) -> RequestSpec {
         sender: Sender::Anonymous,
         grant,
         ttl: Some(LONGEST_LEASE),
-        knows: 4,
+        known_lease: Recency::Latest,
     }
 }
 

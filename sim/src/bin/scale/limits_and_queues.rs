@@ -27,7 +27,8 @@ const CYCLES: u64 = 4096;
 impl BenchMachine {
     /// Applies these commands in entries of 64, and returns the time. None may be refused.
     fn apply_all(&mut self, operations: impl Iterator<Item = Operation>) -> Duration {
-        let (mut operations, mut spent) = (operations.peekable(), Duration::ZERO);
+        let mut operations = operations.peekable();
+        let mut spent = Duration::ZERO;
         while operations.peek().is_some() {
             for operation in operations.by_ref().take(BATCH) {
                 self.queue_command(RetryIdentity::None, operation);
@@ -113,7 +114,8 @@ pub(crate) fn print_work_costs() {
     limits.acquire_many(FEW_LOCKS, LEASE, None);
     limits.apply_all((0..LIMITS).map(set_limit_operation));
     items.apply_all((0..CHANNELS).map(push_operation));
-    let (mut lock, mut item) = ([f64::MAX; 2], [f64::MAX; 3]);
+    let mut lock = [f64::MAX; 2];
+    let mut item = [f64::MAX; 3];
     let mut claims = APPLYING.map(|_| [f64::MAX; 2]);
     for round in 0..ROUNDS {
         let times =
@@ -126,7 +128,8 @@ pub(crate) fn print_work_costs() {
         }
         keep_shortest_times(&mut item, measure_item_cycle_us(&mut items, round));
     }
-    let ([acquire, release], [push, take, done]) = (lock, item);
+    let [acquire, release] = lock;
+    let [push, take, done] = item;
     let cycle = acquire + release;
     println!(
         "a lock among {FEW_LOCKS} held: acquire {acquire:.2} us, release {release:.2} us, a cycle {cycle:.2} us"
@@ -142,7 +145,8 @@ pub(crate) fn print_work_costs() {
         }
         println!();
     }
-    let (taken, ended) = ((push + take) / cycle, (push + take + done) / cycle);
+    let taken = (push + take) / cycle;
+    let ended = (push + take + done) / cycle;
     println!(
         "an item among {CHANNELS} channels: push {push:.2} us, take {take:.2} us, done {done:.2} us"
     );

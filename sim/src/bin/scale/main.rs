@@ -263,7 +263,8 @@ struct SnapshotCost {
 /// Makes a snapshot of a million locks, and a machine from it.
 fn measure_snapshot(log: &mut BenchMachine) -> SnapshotCost {
     let open = timed(|| log.machine.begin_snapshot()).1;
-    let (mut sweep, mut slice_max) = (Duration::ZERO, Duration::ZERO);
+    let mut sweep = Duration::ZERO;
+    let mut slice_max = Duration::ZERO;
     let mut chunks = Vec::new();
     let id = loop {
         let (slice, took) = timed(|| log.machine.write_snapshot_slice(SNAPSHOT_SLICE_RECORDS));
@@ -276,7 +277,8 @@ fn measure_snapshot(log: &mut BenchMachine) -> SnapshotCost {
         }
     };
     let mut restore = SnapshotRestorer::new(id, Limits::default(), Seed::new(1));
-    let (mut sum, mut chunk_max) = (Duration::ZERO, Duration::ZERO);
+    let mut sum = Duration::ZERO;
+    let mut chunk_max = Duration::ZERO;
     for chunk in &chunks {
         let (read, took) = timed(|| restore.read_chunk(chunk));
         read.expect("it is what was written");
@@ -310,7 +312,8 @@ fn measure_quorum_only(of: &SnapshotCost) -> QuorumOnlyCost {
     let before = ALLOCATOR.allocated();
     let restore = SnapshotRestorer::new(of.id, Limits::default(), Seed::new(1));
     let mut restore = restore.with_scope(StateScope::Witness);
-    let (mut read, mut bytes_max) = (Duration::ZERO, 0);
+    let mut read = Duration::ZERO;
+    let mut bytes_max = 0;
     for chunk in &of.chunks {
         let (taken, took) = timed(|| restore.read_chunk(chunk));
         taken.expect("it is what was written");
@@ -345,7 +348,7 @@ fn measure_peer_install(mut log: BenchMachine, old: &SnapshotCost) -> InstallCos
     }
     let machine = restore.finish().expect("it is what was written");
     drop(log);
-    measure_install(machine, (old.id, chunks), new.id, &new.chunks)
+    measure_install(machine, old.id, chunks, new.id, &new.chunks)
 }
 
 pub(crate) fn timed<T>(work: impl FnOnce() -> T) -> (T, Duration) {

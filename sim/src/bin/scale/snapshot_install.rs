@@ -28,11 +28,12 @@ pub(crate) struct InstallCost {
 /// Sends the snapshot `new` from a peer to a node that holds `machine` and its snapshot `old`.
 pub(crate) fn measure_install(
     machine: Machine,
-    old: (SnapshotId, u32),
+    old_id: SnapshotId,
+    old_chunks: u32,
     new: SnapshotId,
     chunks: &[Bytes],
 ) -> InstallCost {
-    let mut node = learner_node(machine, old);
+    let mut node = learner_node(machine, old_id, old_chunks);
     let mut loop_of = TimedLoop::default();
     let count = u32::try_from(chunks.len()).expect("they are few");
     let offer = Message::SnapshotOffer {
@@ -98,7 +99,8 @@ struct TimedLoop {
 
 impl TimedLoop {
     fn deliver(&mut self, node: &mut Node, message: Message) {
-        let (from, boot) = (NodeId::new(2), Boot::new(1));
+        let from = NodeId::new(2);
+        let boot = Boot::new(1);
         let input = Input::Peer {
             from,
             boot,
@@ -127,7 +129,7 @@ pub(crate) fn three_server_config() -> Config {
     config.expect("three servers are a cluster")
 }
 
-fn learner_node(machine: Machine, (id, chunks): (SnapshotId, u32)) -> Node {
+fn learner_node(machine: Machine, id: SnapshotId, chunks: u32) -> Node {
     let recovered = RecoveredState {
         boot: Boot::new(1),
         decided: id.slot,

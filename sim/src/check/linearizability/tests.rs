@@ -1,12 +1,12 @@
 use super::*;
 use tenure_core::protocol::key::Key;
 
-fn call(client: usize, span: (Nanos, Nanos), outcome: CallOutcome) -> Call {
+fn call(client: usize, start: Nanos, end: Nanos, outcome: CallOutcome) -> Call {
     Call {
         client,
         key: Key::from_path("the/lock").expect("a key"),
-        called: span.0,
-        returned: (span.1 > 0).then_some(span.1),
+        called: start,
+        returned: (end > 0).then_some(end),
         outcome,
     }
 }
@@ -47,11 +47,11 @@ fn is_wrong(calls: &[Call]) -> bool {
 #[test]
 fn overlapping_calls_find_their_order() {
     let calls = [
-        call(1, (0, 10), granted(1)),
-        call(2, (2, 40), granted(2)),
-        call(1, (20, 39), released(1)),
-        call(3, (21, 22), read(&[1])),
-        call(3, (23, 30), read(&[2])),
+        call(1, 0, 10, granted(1)),
+        call(2, 2, 40, granted(2)),
+        call(1, 20, 39, released(1)),
+        call(3, 21, 22, read(&[1])),
+        call(3, 23, 30, read(&[2])),
     ];
     assert_eq!(check_calls(&calls), Verdict::Linearizable);
     assert_eq!(check_calls(&[]), Verdict::Linearizable);
@@ -60,9 +60,9 @@ fn overlapping_calls_find_their_order() {
 #[test]
 fn two_holders_at_once_are_found() {
     let calls = [
-        call(1, (0, 10), granted(1)),
-        call(2, (20, 30), granted(2)),
-        call(1, (40, 50), released(1)),
+        call(1, 0, 10, granted(1)),
+        call(2, 20, 30, granted(2)),
+        call(1, 40, 50, released(1)),
     ];
     assert!(is_wrong(&calls));
 }
@@ -70,34 +70,34 @@ fn two_holders_at_once_are_found() {
 #[test]
 fn an_unanswered_release_may_have_happened_or_not() {
     let mut calls = vec![
-        call(1, (0, 10), granted(1)),
-        call(1, (20, 0), released(1)),
-        call(3, (21, 25), read(&[1])),
+        call(1, 0, 10, granted(1)),
+        call(1, 20, 0, released(1)),
+        call(3, 21, 25, read(&[1])),
     ];
     assert_eq!(check_calls(&calls), Verdict::Linearizable);
-    calls.push(call(2, (26, 30), granted(2)));
+    calls.push(call(2, 26, 30, granted(2)));
     assert_eq!(check_calls(&calls), Verdict::Linearizable);
-    calls.push(call(3, (40, 50), read(&[1])));
+    calls.push(call(3, 40, 50, read(&[1])));
     assert!(is_wrong(&calls), "it had happened");
 }
 
 #[test]
 fn a_stale_read_is_found() {
     let calls = [
-        call(1, (0, 10), granted(1)),
-        call(1, (20, 30), released(1)),
-        call(2, (40, 50), read(&[1])),
+        call(1, 0, 10, granted(1)),
+        call(1, 20, 30, released(1)),
+        call(2, 40, 50, read(&[1])),
     ];
     assert!(is_wrong(&calls));
-    let calls = [call(1, (0, 10), granted(1)), call(2, (40, 50), read(&[]))];
+    let calls = [call(1, 0, 10, granted(1)), call(2, 40, 50, read(&[]))];
     assert!(is_wrong(&calls), "a lock without an end of its own is gone");
 }
 
 #[test]
 fn fences_that_go_back_are_found() {
-    let calls = [call(1, (0, 10), leased(7)), call(2, (20, 30), leased(6))];
+    let calls = [call(1, 0, 10, leased(7)), call(2, 20, 30, leased(6))];
     assert!(is_wrong(&calls));
-    let calls = [call(1, (0, 25), leased(7)), call(2, (20, 30), leased(6))];
+    let calls = [call(1, 0, 25, leased(7)), call(2, 20, 30, leased(6))];
     assert_eq!(check_calls(&calls), Verdict::Linearizable);
 }
 
@@ -112,11 +112,11 @@ fn one_that_has_less_is_held_beside_another() {
     let fence = Fence::new(1);
     let less = CallOutcome::Converted { fence, mode };
     let mut calls = vec![
-        call(1, (0, 10), granted(1)),
-        call(2, (30, 40), shared),
-        call(3, (50, 60), read(&[1, 2])),
+        call(1, 0, 10, granted(1)),
+        call(2, 30, 40, shared),
+        call(3, 50, 60, read(&[1, 2])),
     ];
     assert!(is_wrong(&calls));
-    calls.push(call(1, (20, 0), less));
+    calls.push(call(1, 20, 0, less));
     assert_eq!(check_calls(&calls), Verdict::Linearizable);
 }

@@ -15,8 +15,8 @@ pub fn with_converted_part(parts: &LockSet, part: &Part) -> LockSet {
 
 impl LockChecker {
     /// A grant was converted to weaker modes.
-    pub fn on_downgraded(&mut self, grant_id: (ZoneId, Fence), to: &LockSet) {
-        if let Some(live) = self.live.get_mut(&grant_id) {
+    pub fn on_downgraded(&mut self, zone: ZoneId, fence: Fence, to: &LockSet) {
+        if let Some(live) = self.live.get_mut(&(zone, fence)) {
             live.parts = to.iter().fold(live.parts.clone(), |all, part| {
                 with_converted_part(&all, part)
             });
@@ -27,8 +27,10 @@ impl LockChecker {
     /// have.
     pub fn on_upgraded(
         &mut self,
-        (zone, old): (ZoneId, Fence),
-        (grant, at_once): (&Grant, bool),
+        zone: ZoneId,
+        old: Fence,
+        grant: &Grant,
+        at_once: bool,
         stamp: ClusterTime,
         errors: &mut Violations,
     ) {

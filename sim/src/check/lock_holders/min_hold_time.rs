@@ -9,11 +9,12 @@ impl LockChecker {
     /// A grant is about to be released with a minimum time. Returns whether its locks stay closed.
     pub fn begin_min_hold_time(
         &mut self,
-        grant_id: (ZoneId, Fence),
+        zone: ZoneId,
+        fence: Fence,
         at_least_ms: u64,
         stamp: ClusterTime,
     ) -> bool {
-        let Some(live) = self.live.get(&grant_id) else {
+        let Some(live) = self.live.get(&(zone, fence)) else {
             return false;
         };
         let requested = after_ms(live.since, at_least_ms);
@@ -26,13 +27,13 @@ impl LockChecker {
             until: after_ms(end, live.delay_ms),
             min_hold_end: Some(end),
         };
-        self.lost.insert(grant_id, lost);
+        self.lost.insert((zone, fence), lost);
         true
     }
 
     /// An operator ended the minimum time of a released grant. Returns whether there was one left.
-    pub fn end_min_hold_time(&mut self, grant_id: (ZoneId, Fence), stamp: ClusterTime) -> bool {
-        let Some(lost) = self.lost.get_mut(&grant_id) else {
+    pub fn end_min_hold_time(&mut self, zone: ZoneId, fence: Fence, stamp: ClusterTime) -> bool {
+        let Some(lost) = self.lost.get_mut(&(zone, fence)) else {
             return false;
         };
         let Some(end) = lost.min_hold_end.take_if(|end| *end > stamp) else {
@@ -40,7 +41,7 @@ impl LockChecker {
         };
         lost.until = stamp.plus(lost.until.since(end));
         if lost.until == stamp {
-            self.lost.remove(&grant_id);
+            self.lost.remove(&(zone, fence));
         }
         true
     }

@@ -20,7 +20,8 @@ impl LockChecker {
     pub(super) fn on_renewed(
         &mut self,
         command: &Command,
-        (fence, ttl_ms): (Fence, u64),
+        fence: Fence,
+        ttl_ms: u64,
         stamp: ClusterTime,
         errors: &mut Violations,
     ) {
@@ -28,7 +29,8 @@ impl LockChecker {
             errors.record("only what stands is renewed", format!("fence {fence}"));
             return;
         };
-        let (grace, before) = (self.grace, self.last_stamp);
+        let grace = self.grace;
+        let before = self.last_stamp;
         let is_alive = live
             .deadline
             .is_none_or(|at| grace.extend_deadline(at) > before);

@@ -57,7 +57,7 @@ impl LogReplay {
         errors.check(is_same, "a grant is what was asked for", || {
             format!("{live:?} was adopted as {grant:?}")
         });
-        self.on_upgraded((old, grant), false, beliefs, errors);
+        self.on_upgraded(old, grant, false, beliefs, errors);
         self.locks.restart_lease(grant, self.stamp);
         self.permits.on_adopted(grant.zone, old, grant.fence);
     }

@@ -26,7 +26,8 @@ impl LogReplay {
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
-        let (last, answer) = (self.last_change, case.answer);
+        let last = self.last_change;
+        let answer = case.answer;
         let detail = || format!("{configure:?} after {last} was answered {answer:?}");
         let by = String::from_utf8_lossy(&case.command.principal);
         let by = if by.is_empty() {
@@ -39,26 +40,26 @@ impl LogReplay {
             same && made.change == configure.change
         });
         match answer {
-            Answer::Configured { mark } if mark.change > last => {
+            Answer::Configured { config_version } if config_version.change > last => {
                 marks.hit(Mark::Configured);
-                if let Some(mark) = coverage_mark_for_change(&configure.change) {
-                    marks.hit_if(!self.tickets.is_empty(), mark);
+                if let Some(config_version) = coverage_mark_for_change(&configure.change) {
+                    marks.hit_if(!self.tickets.is_empty(), config_version);
                 }
                 let is_next = configure.expect == last;
                 errors.check(is_next, "a change follows the state that was seen", detail);
-                self.last_change = mark.change;
+                self.last_change = config_version.change;
                 let shared = self.machine.shared_config();
                 self.closed.on_config_changed(shared, &configure.change);
                 self.changes.push(AppliedConfigChange {
                     expect: configure.expect,
                     by: by.into_owned(),
                     change: configure.change.clone(),
-                    version: *mark,
+                    version: *config_version,
                 });
             }
-            Answer::Configured { mark } => {
+            Answer::Configured { config_version } => {
                 marks.hit(Mark::ConfiguredAgain);
-                let is_this = made.is_some_and(|made| made.version == *mark);
+                let is_this = made.is_some_and(|made| made.version == *config_version);
                 errors.check(is_this, "a retry gets its answer", detail);
             }
             Answer::Refused(Refusal::ConfigMoved { now }) => {
@@ -67,7 +68,7 @@ impl LogReplay {
                 errors.check(is_late, "only a late change is refused as late", detail);
                 // The machine forgets old changes.
                 let history = self.machine.shared_config().history();
-                let mut marks = history.map(|past| past.mark.change);
+                let mut marks = history.map(|past| past.config_version.change);
                 let is_known = marks.any(|change| change == configure.expect);
                 let is_answered = made.is_none() || !is_known;
                 errors.check(is_answered, "a retry gets its answer", detail);

@@ -33,7 +33,7 @@ impl LogReplay {
                         .on_converted_at_once(command.zone, &parts, self.stamp, errors);
                 }
                 self.owners.on_granted(command, grant);
-                self.on_upgraded((convert.fence, grant), true, beliefs, errors);
+                self.on_upgraded(convert.fence, grant, true, beliefs, errors);
                 marks.hit(Mark::HadMore);
             }
             Answer::Queued { ticket, .. } => {
@@ -59,7 +59,6 @@ impl LogReplay {
         fence: Fence,
         errors: &mut Violations,
     ) {
-        let grant_id = (command.zone, fence);
         let live = self.locks.live_grant(command.zone, fence);
         let is_less = live.is_some_and(|live| {
             is_covered_by(&convert.parts, &live.parts)
@@ -70,27 +69,28 @@ impl LogReplay {
             "only less is had under the same fence",
             || format!("{convert:?} of {live:?} was answered {fence}"),
         );
-        self.locks.on_downgraded(grant_id, &convert.parts);
+        self.locks
+            .on_downgraded(command.zone, fence, &convert.parts);
     }
 
     /// A grant replaced another one.
     pub(super) fn on_upgraded(
         &mut self,
-        (old, grant): (Fence, &Grant),
+        old: Fence,
+        grant: &Grant,
         at_once: bool,
         beliefs: &mut LeaseValidityChecker,
         errors: &mut Violations,
     ) {
-        let grant_id = (grant.zone, old);
         self.locks
-            .on_upgraded(grant_id, (grant, at_once), self.stamp, errors);
-        self.lease_ends.on_ended(grant_id);
+            .on_upgraded(grant.zone, old, grant, at_once, self.stamp, errors);
+        self.lease_ends.on_ended(grant.zone, old);
         if let Some(ms) = grant.remaining_ms {
-            let grant_id = (grant.zone, grant.fence);
-            self.lease_ends.on_lease_set(grant_id, ms, errors);
+            self.lease_ends
+                .on_lease_set(grant.zone, grant.fence, ms, errors);
         }
         self.past.on_replaced(old, grant.fence);
-        beliefs.on_upgraded(grant_id, grant.fence);
+        beliefs.on_upgraded(grant.zone, grant.fence, grant.fence);
         beliefs.on_granted(errors.now, grant, errors);
     }
 

@@ -28,7 +28,8 @@ impl LogReplay {
     /// the checkers' machine tries the command.
     pub fn on_dry_run_answered(
         &mut self,
-        (slot, command): (Slot, &Command),
+        slot: Slot,
+        command: &Command,
         outcome: &DryRun,
         errors: &mut Violations,
         marks: &mut Marks,

@@ -34,7 +34,7 @@ impl LogReplay {
         errors: &mut Violations,
     ) {
         self.locks.on_forced(zone, fence, self.stamp, errors);
-        self.lease_ends.on_ended((zone, fence));
+        self.lease_ends.on_ended(zone, fence);
         self.forced.all.insert((zone, fence));
         let news = keys.iter().map(|key| (key.clone(), fence));
         self.forced.unreported.extend(news);
@@ -43,13 +43,14 @@ impl LogReplay {
     /// An operator revoked a grant: its holder keeps it until `last` at most.
     pub(super) fn on_revoked(
         &mut self,
-        grant_id: (ZoneId, Fence),
+        zone: ZoneId,
+        fence: Fence,
         last: ClusterTime,
         errors: &mut Violations,
     ) {
         let slot = self.applied_slot().next();
-        self.forced.revoked.entry(grant_id).or_insert(slot);
-        self.locks.on_revoked(grant_id, last, errors);
+        self.forced.revoked.entry((zone, fence)).or_insert(slot);
+        self.locks.on_revoked(zone, fence, last, errors);
     }
 
     /// A client was told whether a grant holds a lock after `slot`.
@@ -119,7 +120,8 @@ impl LogReplay {
         &self,
         zone: ZoneId,
         force: &Force,
-        (fence, hard): (Fence, bool),
+        fence: Fence,
+        hard: bool,
         errors: &mut Violations,
     ) {
         let is_gone = self.forced.all.contains(&(zone, fence));
@@ -149,7 +151,8 @@ impl LogReplay {
         let Operation::Force(force) = &command.operation else {
             return;
         };
-        let (zone, key) = (command.zone, &force.key);
+        let zone = command.zone;
+        let key = &force.key;
         let live = self.locks.live_grant(zone, force.fence);
         let stands = live.is_some_and(|live| live.parts.of(key).is_some());
         let mut by_all = by.iter();

@@ -89,14 +89,13 @@ impl LogReplay {
                     ..
                 },
             ) => {
-                let pushed = (slot, *item);
                 if *replaced {
                     marks.hit(Mark::ItemReplaced);
                     self.items
-                        .on_data_replaced(pushed, channel, data, *replace, errors);
+                        .on_data_replaced(slot, *item, channel, data, *replace, errors);
                 } else {
                     self.items
-                        .on_pushed(pushed, channel, data, *replace, errors);
+                        .on_pushed(slot, *item, channel, data, *replace, errors);
                 }
             }
             (Answer::Completed { item }, Operation::Complete { fence, .. })
@@ -104,16 +103,16 @@ impl LogReplay {
                 Answer::AttemptFailed { item, .. },
                 Operation::FailAttempt { fence, .. } | Operation::ReportFailure { fence, .. },
             ) => {
-                let grant_id = (case.command.zone, *fence);
-                self.locks.on_released(grant_id, (false, 0), true, errors);
-                self.lease_ends.on_ended(grant_id);
+                self.locks
+                    .on_released(case.command.zone, *fence, false, 0, true, errors);
+                self.lease_ends.on_ended(case.command.zone, *fence);
                 self.check_release_proof(case, *fence, beliefs, errors);
                 self.items.on_worker_report(*fence, *item, errors);
                 if let Answer::AttemptFailed { retry_ms, .. } = case.answer {
                     marks.hit(retry_ms.map_or(Mark::AttemptsUsedUp, |_| Mark::AttemptFailed));
                 } else {
                     marks.hit(Mark::ItemDone);
-                    self.items.on_ended((slot, *item), errors);
+                    self.items.on_ended(slot, *item, errors);
                 }
             }
             (Answer::ItemRetried { .. }, Operation::RetryItem { .. }) => {
@@ -121,7 +120,7 @@ impl LogReplay {
             }
             (Answer::ItemDropped { .. }, Operation::DropItem { item, .. }) => {
                 marks.hit(Mark::ItemDropped);
-                self.items.on_ended((slot, *item), errors);
+                self.items.on_ended(slot, *item, errors);
             }
             _ => return false,
         }
@@ -227,14 +226,15 @@ impl LogReplay {
     }
 
     fn remaining_work_items(&self) -> Vec<ItemView> {
-        let (machine, now) = (&self.machine, self.stamp);
+        let machine = &self.machine;
+        let now = self.stamp;
         let items = machine.work_queue_views(now).flat_map(|(zone, queue)| {
             let all = ItemQuery {
                 queue: queue.cursor(),
                 state: None,
                 paging: Paging::default(),
             };
-            query::list_queue_items(machine, (zone, &all), &PermittedLocks::ALL, now).rows
+            query::list_queue_items(machine, zone, &all, &PermittedLocks::ALL, now).rows
         });
         items.collect()
     }

@@ -32,7 +32,7 @@ impl LogReplay {
                 self.on_tags_edited(command, edit, old, new, errors, marks);
             }
             (Answer::Passed { gate }, Operation::Pass { key, fence }) => {
-                self.on_min_fence_changed((command.zone, key), *fence, *gate, errors);
+                self.on_min_fence_changed(command.zone, key, *fence, *gate, errors);
             }
             (Answer::Resized { capacity }, Operation::Resize { key, .. }) => {
                 marks.hit(Mark::Resized);
@@ -41,13 +41,13 @@ impl LogReplay {
             (Answer::Forced { hard: true, .. }, Operation::Force(force))
                 if self
                     .locks
-                    .end_min_hold_time((command.zone, force.fence), case.stamp) =>
+                    .end_min_hold_time(command.zone, force.fence, case.stamp) =>
             {
                 marks.hit(Mark::MinHoldTimeForced);
             }
             (Answer::Forced { fence, hard, .. }, Operation::Force(force)) => {
                 marks.hit_if(*hard, Mark::Forced);
-                self.on_force_answered(command.zone, force, (*fence, *hard), errors);
+                self.on_force_answered(command.zone, force, *fence, *hard, errors);
             }
             (Answer::Killed { session, .. }, Operation::Kill(kill)) => {
                 marks.hit(Mark::Killed);

@@ -56,7 +56,8 @@ impl LogReplay {
         version: Version,
         errors: &mut Violations,
     ) {
-        let (zone, slot) = (command.zone, self.applied_slot().next());
+        let zone = command.zone;
+        let slot = self.applied_slot().next();
         let before = self.metadata.latest(zone, &write.key);
         let follows = write.expect.is_none_or(|expect| expect == before);
         errors.check(
@@ -81,7 +82,8 @@ impl LogReplay {
     /// A lock's lowest accepted fence was raised, or removed.
     pub(super) fn on_min_fence_changed(
         &mut self,
-        (zone, key): (ZoneId, &Key),
+        zone: ZoneId,
+        key: &Key,
         fence: Option<Fence>,
         gate: Fence,
         errors: &mut Violations,

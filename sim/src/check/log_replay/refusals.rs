@@ -182,7 +182,8 @@ impl LogReplay {
     /// Whether a table is full, by the checkers' own counts. They count neither remembered answers nor
     /// the counters of limits: if their table is tiny, a refusal for too many of them is believed.
     fn is_table_full(&self, command: &Command, table: Table) -> bool {
-        let (limits, waiting) = (&self.limits, self.queue_order.entry_count());
+        let limits = &self.limits;
+        let waiting = self.queue_order.entry_count();
         let more = match &command.operation {
             Operation::Acquire(acquire) => acquire.parts.count(),
             _ => 1,

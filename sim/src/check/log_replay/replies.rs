@@ -61,7 +61,8 @@ impl LogReplay {
     /// A server answers a client with `answer`, decided at `slot`.
     pub fn on_reply(
         &mut self,
-        (node, boot): (NodeId, Boot),
+        node: NodeId,
+        boot: Boot,
         slot: Slot,
         answer: &Answer,
         errors: &mut Violations,

@@ -20,9 +20,11 @@ impl LogReplay {
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
-        let (zone, parts) = (command.zone, &acquire.parts);
-        let claim = (acquire, self.stamp);
-        let goes_before = self.queue_order.on_queued(zone, ticket, claim, errors);
+        let zone = command.zone;
+        let parts = &acquire.parts;
+        let goes_before = self
+            .queue_order
+            .on_queued(zone, ticket, acquire, self.stamp, errors);
         if self.tickets.contains_key(&ticket) {
             return;
         }
@@ -98,7 +100,7 @@ impl LogReplay {
                 }
                 marks.hit_if(old.is_some(), Mark::HadMore);
                 match old {
-                    Some(old) => self.on_upgraded((old, grant), at_once, beliefs, errors),
+                    Some(old) => self.on_upgraded(old, grant, at_once, beliefs, errors),
                     None => self.on_granted(grant, at_once, beliefs, errors),
                 }
                 if let Some(arrived) =

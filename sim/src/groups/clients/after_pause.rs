@@ -83,8 +83,8 @@ impl Client {
         let floor = sim.world().checks.highest_fence(lock);
         let claim = Acquire::of(LockSet::one(lock_key(LOCK), Mode::Exclusive), LEASE);
         let connection = sim.connect(server);
-        let ask = ClientRequest::Acquire(claim);
-        let replied = self.attempt(connection, self.new_key(), ask).await;
+        let body = ClientRequest::Acquire(claim);
+        let replied = self.attempt(connection, self.new_key(), body).await;
         sim.close(connection);
         let replied = replied?;
         let grant = replied.grant()?.0;

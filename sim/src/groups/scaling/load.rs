@@ -30,7 +30,8 @@ pub(super) async fn measure_throughput(
     groups: &[RunningGroup],
     duration: Nanos,
 ) -> Throughput {
-    let (grants, until) = (Rc::new(Cell::new(0)), sim.now() + WARM_UP + duration);
+    let grants = Rc::new(Cell::new(0));
+    let until = sim.now() + WARM_UP + duration;
     for group in groups {
         for server in group.servers.iter().cycle().take(CLIENTS_PER_GROUP) {
             let client = run_client(sim.clone(), group.clone(), *server, until, grants.clone());
@@ -43,7 +44,8 @@ pub(super) async fn measure_throughput(
     (sim.world().servers.iter_mut()).for_each(|it| it.busy_time = 0);
     let sync_messages = regions::spawn_syncs(sim, groups);
     sim.sleep(duration).await;
-    let (world, grants) = (sim.world(), grants.get() as f64);
+    let world = sim.world();
+    let grants = grants.get() as f64;
     let busiest = |group: &RunningGroup| {
         let times = group.servers.iter().map(|it| world.servers[*it].busy_time);
         times.max()

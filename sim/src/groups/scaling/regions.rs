@@ -46,11 +46,14 @@ const fn region_of(group: &RunningGroup) -> usize {
 pub(super) fn spawn_syncs(sim: &Simulation, groups: &[RunningGroup]) -> Rc<Cell<u64>> {
     let messages = Rc::new(Cell::new(0));
     for group in &groups[1..] {
-        let (servers, delay) = (
-            (groups[0].servers[0], group.servers[0]),
-            REGION_DELAYS[region_of(group)],
-        );
-        sim.spawn(keep_asking(sim.clone(), servers, delay, messages.clone()));
+        let delay = REGION_DELAYS[region_of(group)];
+        sim.spawn(keep_asking(
+            sim.clone(),
+            groups[0].servers[0],
+            group.servers[0],
+            delay,
+            messages.clone(),
+        ));
     }
     messages
 }
@@ -58,7 +61,8 @@ pub(super) fn spawn_syncs(sim: &Simulation, groups: &[RunningGroup]) -> Rc<Cell<
 /// The synchronization of a group that lacks nothing: home reads its own configuration, and then the group's.
 async fn keep_asking(
     sim: Simulation,
-    (at_home, at_group): (usize, usize),
+    at_home: usize,
+    at_group: usize,
     delay: Nanos,
     messages: Rc<Cell<u64>>,
 ) {
@@ -79,7 +83,8 @@ async fn keep_asking(
 
 /// Cuts all links in one region after another, and meanwhile asks every zone for a lock.
 pub(super) async fn lose_each_region(sim: &Simulation, groups: &[RunningGroup]) -> Outages {
-    let (inside, outside) = (Rc::new(Cell::default()), Rc::new(Cell::default()));
+    let inside = Rc::new(Cell::default());
+    let outside = Rc::new(Cell::default());
     for region in 0..REGION_DELAYS.len().min(groups.len()) {
         let cut_until = |until| {
             let lost = groups.iter().filter(|it| region_of(it) == region);
@@ -111,7 +116,8 @@ pub(super) async fn lose_each_region(sim: &Simulation, groups: &[RunningGroup]) 
 }
 
 async fn probe(sim: Simulation, zone: ZoneId, server: usize, probes: Rc<Cell<Probes>>) {
-    let (connection, client) = (sim.connect(server), Client::new(sim, zone));
+    let connection = sim.connect(server);
+    let client = Client::new(sim, zone);
     let is_granted = client.take_and_release(connection).await.is_some();
     probes.update(|it| Probes {
         asked: it.asked + 1,

@@ -62,9 +62,11 @@ fn apply_all(
 
 /// The groups get their zones in turn.
 fn next_zone(home: &SharedConfig, zones: u16) -> Option<Change> {
-    let (number, others) = (home.zones().len(), home.directory().groups().keys());
+    let number = home.zones().len();
+    let others = home.directory().groups().keys();
     let mut owners = [&ServerGroupId::HOME].into_iter().chain(others).cycle();
-    let (name, quota) = (format!("zone-{number}"), Quota::default());
+    let name = format!("zone-{number}");
+    let quota = Quota::default();
     (number < usize::from(zones)).then_some(match *owners.nth(number)? {
         ServerGroupId::HOME => Change::Zone { name, quota },
         group => Change::Group(GroupChange::Zone { name, group }),
@@ -83,13 +85,15 @@ fn start_group(
     genesis: &SharedConfig,
     shared: &SharedConfig,
 ) -> RunningGroup {
-    let (directory, zones) = (shared.directory(), shared.zones().keys().copied());
+    let directory = shared.directory();
+    let zones = shared.zones().keys().copied();
     let group = RunningGroup {
         id: directory.own_group(),
         servers: genesis.members().iter().map(address_of).collect(),
         zones: zones.filter(|it| directory.owns(*it)).collect(),
     };
-    let (taken, now) = (world.date(), world.date());
+    let taken = world.date();
+    let now = world.date();
     let empty = Machine::new().with_genesis(genesis.clone());
     let machine = empty.into_restored_group(
         shared,

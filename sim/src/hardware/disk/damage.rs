@@ -9,7 +9,8 @@ impl Disk {
     /// An image of the durable content, like a backup.
     pub fn durable_copy(&self) -> Self {
         let mut image = self.clone();
-        let (mut rand, mut marks) = (Rand::stream(0, "image"), Marks::default());
+        let mut rand = Rand::stream(0, "image");
+        let mut marks = Marks::default();
         image.crash(CrashMode::Lost, &mut rand, &mut marks);
         image
     }
@@ -26,7 +27,8 @@ impl Disk {
             return false;
         }
         let (number, from, len) = written[rand.index(written.len())];
-        let (at, bit) = (from + rand.index(len), 1 << rand.below(8));
+        let at = from + rand.index(len);
+        let bit = 1 << rand.below(8);
         let Some(file) = self.files.get_mut(&number) else {
             return false;
         };

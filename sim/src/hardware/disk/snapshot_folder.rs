@@ -60,7 +60,8 @@ impl SnapshotFolder {
         let both = self.cache.keys().chain(self.durable.keys());
         let ids: BTreeSet<SnapshotId> = both.copied().collect();
         for id in ids {
-            let (new, old) = (self.cache.get(&id), self.durable.get(&id));
+            let new = self.cache.get(&id);
+            let old = self.durable.get(&id);
             if new == old {
                 continue;
             }

@@ -194,11 +194,19 @@ impl World {
     }
 
     fn check_history_answer(&mut self, index: usize, question: &Question) {
-        let (history, errors) = (&self.histories.servers[index], &mut self.checkers.errors);
-        let (time, is_complete) = (question.time, question.is_complete);
-        let (asked, answer) = ((&question.scope, time), (&question.holders, is_complete));
+        let history = &self.histories.servers[index];
+        let errors = &mut self.checkers.errors;
+        let time = question.time;
+        let is_complete = question.is_complete;
         let replay = &self.checkers.replay;
-        replay.check_past_holders(index, asked, answer, errors);
+        replay.check_past_holders(
+            index,
+            &question.scope,
+            time,
+            &question.holders,
+            is_complete,
+            errors,
+        );
         let waiters = question.waiters.clone().unwrap_or_default();
         replay.check_past_waiters(&question.scope, time, &waiters, is_complete, errors);
         errors.check(

@@ -71,7 +71,7 @@ impl World {
             paging: Paging::default(),
         };
         let rows =
-            list_queue_items(machine, (ZONE, &all), &PermittedLocks::ALL, machine.stamp()).rows;
+            list_queue_items(machine, ZONE, &all, &PermittedLocks::ALL, machine.stamp()).rows;
         assert!(
             (1..all.paging.limit).contains(&rows.len()),
             "one page has all items"

@@ -29,13 +29,13 @@ impl BlockVisitor for LaterEnds<'_, '_> {
         head.summary.ends_any_begun_by(self.period.to)
             || head
                 .waits
-                .is_some_and(|it| it.earliest_start <= self.period.to)
+                .is_some_and(|waits| waits.earliest_start <= self.period.to)
     }
 
     fn visit(&mut self, _: &Summary, records: Option<RecordReader<'_>>) -> ControlFlow<()> {
         for record in records.into_iter().flatten() {
             let wait = EndedWaits::of_record(&record);
-            let is_later_wait = wait.is_some_and(|it| it.earliest_start > self.period.to);
+            let is_later_wait = wait.is_some_and(|wait| wait.earliest_start > self.period.to);
             if record.time > self.period.to && !is_later_wait && self.filter.matches_claim(&record)
             {
                 self.overlap.add_claim_end(&record);
@@ -43,8 +43,8 @@ impl BlockVisitor for LaterEnds<'_, '_> {
                     self.waiting
                         .on_pool_wait(wait.tickets.min, wait.earliest_start, self.period);
                 }
-                let earlier = wait.filter(|it| it.earliest_start < self.period.from);
-                self.tickets.extend(earlier.map(|it| it.tickets.min));
+                let earlier = wait.filter(|wait| wait.earliest_start < self.period.from);
+                self.tickets.extend(earlier.map(|wait| wait.tickets.min));
             }
         }
         ControlFlow::Continue(())

@@ -111,7 +111,7 @@ impl<'a> OverlapCounter<'a> {
         } else if let Some(wait) = EndedWaits::of_record(record) {
             let ticket = wait.tickets.min;
             let interval = wait.earliest_start..record.time;
-            if record.lock_event().and_then(|it| it.outcome()) == Some(Outcome::Skipped)
+            if record.lock_event().and_then(|event| event.outcome()) == Some(Outcome::Skipped)
                 && record.reason.is_empty()
             {
                 let known = self.open_waits.entry(ticket).or_insert(interval);
@@ -132,7 +132,7 @@ impl<'a> OverlapCounter<'a> {
             self.totals.is_partial = true;
             return;
         }
-        let hashes = locks.iter().map(|it| hash64(it.as_bytes()));
+        let hashes = locks.iter().map(|lock| hash64(lock.as_bytes()));
         self.closures
             .extend(hashes.map(|hash| (hash, interval.clone())));
     }
@@ -142,7 +142,7 @@ impl<'a> OverlapCounter<'a> {
             self.add_closure(closure);
         }
         self.closures
-            .sort_unstable_by_key(|(lock, it)| (*lock, it.start));
+            .sort_unstable_by_key(|(lock, closure)| (*lock, closure.start));
         self.closures.dedup_by(|(next_lock, next), (lock, merged)| {
             let overlaps = next_lock == lock && next.start <= merged.end;
             if overlaps {

@@ -80,7 +80,7 @@ impl RefusalCounter {
         group.counts.count = group.counts.count.saturating_add(counts.count);
         group.counts.last = group.counts.last.max(counts.last);
         group.reason = Bytes::copy_from_slice(record.reason);
-        if !record.holder.is_empty() && group.holders.iter().all(|it| it != record.holder) {
+        if !record.holder.is_empty() && group.holders.iter().all(|holder| holder != record.holder) {
             group.holders.push(Bytes::copy_from_slice(record.holder));
             group
                 .holders
@@ -103,7 +103,7 @@ impl RefusalCounter {
         self.totals.groups.extend(self.groups.into_values());
         self.totals
             .groups
-            .sort_by_key(|it| Reverse(it.counts.count));
+            .sort_by_key(|group| Reverse(group.counts.count));
         self.totals
     }
 }

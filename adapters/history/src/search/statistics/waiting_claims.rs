@@ -44,7 +44,7 @@ impl WaitingClaims {
 
     /// How many more claims wait than at the start of the period, after each change.
     pub(super) fn into_increases(mut self) -> impl Iterator<Item = (TimeOfDay, i64)> {
-        self.changes.sort_by_key(|it| it.unsigned_abs());
+        self.changes.sort_by_key(|change| change.unsigned_abs());
         self.changes.into_iter().scan(0, |increase, change| {
             *increase += change.signum();
             Some((TimeOfDay::from_millis(change.unsigned_abs()), *increase))

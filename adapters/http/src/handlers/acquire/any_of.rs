@@ -142,7 +142,7 @@ impl FoundLocks {
             return None;
         };
         // Otherwise the key belongs to another claim, and the log will say so.
-        let fits = keys.len() >= wanted && keys.iter().all(|it| it.kind() == KeyKind::Plain);
+        let fits = keys.len() >= wanted && keys.iter().all(|key| key.kind() == KeyKind::Plain);
         fits.then(|| Self {
             keys: keys.clone(),
             is_retry: true,
@@ -153,7 +153,7 @@ impl FoundLocks {
 
 /// A hash of what the client has written, which is the same at each server.
 fn search_hash(search: &PoolSearch) -> u64 {
-    let text = |it: Option<&Selector>| it.map(Selector::to_string).unwrap_or_default();
+    let text = |selector: Option<&Selector>| selector.map(Selector::to_string).unwrap_or_default();
     let selector = text(search.selector.as_ref());
     let labels = text(search.labels.as_ref());
     [&*search.prefix, selector.as_bytes(), labels.as_bytes()]
@@ -242,12 +242,12 @@ impl Candidates {
         let untainted = self
             .locks
             .iter()
-            .filter(|it| !self.tainted.contains(&it.key));
+            .filter(|lock| !self.tainted.contains(&lock.key));
         let Ok(untainted) = LockSet::new(untainted.cloned().collect()) else {
             return Some(0);
         };
         let chosen = untainted.iter().nth(choose(&untainted));
-        let before = self.locks.iter().take_while(|it| Some(*it) != chosen);
+        let before = self.locks.iter().take_while(|part| Some(*part) != chosen);
         u8::try_from(before.count()).ok()
     }
 }

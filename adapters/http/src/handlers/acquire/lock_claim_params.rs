@@ -39,7 +39,8 @@ impl ClaimParams {
             return Ok(LockSet::one(limited, Mode::Shared));
         }
         let mut parts: Vec<Part> = self.named_locks(key)?.iter().cloned().collect();
-        let (key, mode) = (limited, Mode::Shared);
+        let key = limited;
+        let mode = Mode::Shared;
         parts.push(Part { key, mode });
         LockSet::new(parts).map_err(|reason| bad(reason.to_string()))
     }
@@ -71,7 +72,7 @@ impl ClaimParams {
         let reentrant = self.reentrant.unwrap_or_default();
         let detail = "only a lock of a session can be re-entrant";
         reject_field_if(reentrant && life != Lifetime::Session, "reentrant", detail)?;
-        let value = self.claim_value.as_ref().filter(|it| !it.is_empty());
+        let value = self.claim_value.as_ref().filter(|value| !value.is_empty());
         let detail = "a claim with a value is for one lock: write the value after the grant";
         reject_field_if(
             value.is_some() && candidates.locks.count() > 1,

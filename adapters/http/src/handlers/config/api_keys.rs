@@ -41,11 +41,14 @@ pub(crate) async fn put(context: Context, fields: Box<ApiKeyParams>) -> HandlerR
     let change = |shared: &SharedConfig| {
         let known = find_key(shared, &id)?;
         let whole = id.as_slice().try_into().ok().map(KeyHash);
-        let hash = known.map(|it| it.hash).or(whole).ok_or_else(no_such_key)?;
+        let hash = known
+            .map(|key| key.hash)
+            .or(whole)
+            .ok_or_else(no_such_key)?;
         let user = fields
             .user
             .as_ref()
-            .or(known.map(|it| &it.user))
+            .or(known.map(|key| &key.user))
             .ok_or_else(no_such_key)?;
         let detail =
             "this API key was made for a token key that the servers do not have: create a new one";
@@ -91,7 +94,7 @@ pub(crate) async fn require_level(
 
 /// The hash of an API key, or its first bytes.
 fn id_in_path(context: &Context) -> Result<Vec<u8>, Problem> {
-    let id = from_hex(context.path_name()?.trim()).filter(|it| (4..=32).contains(&it.len()));
+    let id = from_hex(context.path_name()?.trim()).filter(|bytes| (4..=32).contains(&bytes.len()));
     id.ok_or_else(|| {
         Problem::bad_value(
             "key_id",
@@ -105,7 +108,7 @@ fn find_key<'a>(shared: &'a SharedConfig, id: &[u8]) -> Result<Option<&'a ApiKey
         .rights()
         .keys()
         .iter()
-        .filter(|it| it.hash.0.starts_with(id));
+        .filter(|record| record.hash.0.starts_with(id));
     let first = found.next();
     let detail =
         "several API keys begin like this: use the whole `id` from `tenure user ls -o json`";

@@ -18,23 +18,23 @@ use tenure_core::wire::codes;
 
 documents! {
     /// The version that a change has made.
-    struct MarkBody of(mark: ConfigVersion) {
-        change: u64 = mark.change.get(),
-        hash: String = format_config_hash(mark),
+    struct MarkBody of(config_version: ConfigVersion) {
+        change: u64 = config_version.change.get(),
+        hash: String = format_config_hash(config_version),
     }
 }
 
-pub(crate) fn format_config_hash(mark: ConfigVersion) -> String {
-    format!("{:016x}", mark.hash)
+pub(crate) fn format_config_hash(config_version: ConfigVersion) -> String {
+    format!("{:016x}", config_version.hash)
 }
 
 /// A document with the last change as its `ETag`, which the `If-Match` of the next change names.
 pub(crate) fn response_with_version_etag(
-    mark: ConfigVersion,
+    config_version: ConfigVersion,
     slot: Slot,
     body: &impl Serialize,
 ) -> Response {
-    with_etag(json_ok_at_slot(slot, body), mark.change.get())
+    with_etag(json_ok_at_slot(slot, body), config_version.change.get())
 }
 
 /// Refuses a request that also says other things than `field`, since it makes one change.
@@ -62,8 +62,12 @@ impl Context {
         by: Option<String>,
         change: impl FnMut(&SharedConfig) -> Result<Change, Problem>,
     ) -> HandlerResult {
-        let (mark, slot) = self.change_config(by, change).await?;
-        Ok(response_with_version_etag(mark, slot, &MarkBody::of(mark)))
+        let (config_version, slot) = self.change_config(by, change).await?;
+        Ok(response_with_version_etag(
+            config_version,
+            slot,
+            &MarkBody::of(config_version),
+        ))
     }
 
     /// Like [`Self::change_and_respond`], but returns the result instead of a response.
@@ -96,7 +100,7 @@ impl Context {
             .map_err(|error| Problem::new(codes::CONFIG_UNFIT, error.to_string()))?;
             let request = ClientRequest::Admin(Admin::Configure(configure));
             match self.submit_change(client, request).await? {
-                (Answer::Configured { mark }, slot) => return Ok((mark, slot)),
+                (Answer::Configured { config_version }, slot) => return Ok((config_version, slot)),
                 (Answer::Refused(Refusal::ConfigMoved { .. }), _) if tries_left > 0 => {}
                 (answer, slot) => return Err(answer_to_problem(answer, slot)),
             }

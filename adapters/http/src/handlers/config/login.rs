@@ -54,7 +54,7 @@ documents! {
         name: String = format!("{}+{own_name}", rule.user),
         api_key: String = key.to_owned(),
         /// The time until it expires.
-        remaining_ms: u64 = SignedKey::parse(key).map_or(0, |it| millis(it.expires().since(time_of_day()))),
+        remaining_ms: u64 = SignedKey::parse(key).map_or(0, |signed| millis(signed.expires().since(time_of_day()))),
     }
 }
 
@@ -105,7 +105,7 @@ pub(crate) async fn sign_in(context: Context, mut fields: Box<LoginParams>) -> H
         .parts
         .uri
         .query()
-        .is_some_and(|it| !it.is_empty());
+        .is_some_and(|query| !query.is_empty());
     reject_field_if(
         has_query,
         "query",
@@ -128,7 +128,7 @@ pub(crate) async fn sign_in(context: Context, mut fields: Box<LoginParams>) -> H
         rights
             .trust_rules()
             .iter()
-            .filter(|rule| user.as_ref().is_none_or(|it| *it == rule.user)),
+            .filter(|rule| user.as_ref().is_none_or(|wanted| *wanted == rule.user)),
     );
     let keys = match &fields.id_token {
         Some(token) => sign_in_job(&context, &rights, rules, token).await,
@@ -142,7 +142,7 @@ fn authorization_code(fields: LoginParams) -> Result<AuthorizationCode, Problem>
     let detail = "send `id_token`, or `code` with `code_verifier`, `redirect_uri`, `nonce`, `issuer` and `client_id`";
     let require = |name, value: Option<String>| {
         value
-            .filter(|it| !it.is_empty())
+            .filter(|text| !text.is_empty())
             .ok_or_else(|| Problem::missing_field(name, detail))
     };
     Ok(AuthorizationCode {
@@ -185,7 +185,7 @@ async fn sign_in_job(
 ) -> Result<Vec<SignedKeyBody>, SignInError> {
     let token = IdToken::parse(token)?;
     let issuer = token.claimed_issuer();
-    rules.retain(|it| !it.is_for_people() && it.issuer == issuer);
+    rules.retain(|rule| !rule.is_for_people() && rule.issuer == issuer);
     if rules.is_empty() {
         return Err(SignInError::refused(
             "no trust rule for jobs has the issuer",
@@ -207,10 +207,10 @@ async fn sign_in_person(
     mut rules: Vec<&TrustRule>,
     code: &AuthorizationCode,
 ) -> Result<Vec<SignedKeyBody>, SignInError> {
-    rules.retain(|it| {
-        it.issuer == code.issuer
-            && it.audience == code.client_id
-            && it.allows_redirect(&code.redirect_uri)
+    rules.retain(|rule| {
+        rule.issuer == code.issuer
+            && rule.audience == code.client_id
+            && rule.allows_redirect(&code.redirect_uri)
     });
     if rules.is_empty() {
         return Err(SignInError::refused(

@@ -34,16 +34,16 @@ documents! {
     }
 
     /// A trust rule that was added or updated.
-    struct NewTrustRuleBody of(mark: ConfigVersion, rule: TrustRuleId) {
-        change: u64 = mark.change.get(),
-        hash: String = format_config_hash(mark),
+    struct NewTrustRuleBody of(config_version: ConfigVersion, rule: TrustRuleId) {
+        change: u64 = config_version.change.get(),
+        hash: String = format_config_hash(config_version),
         id: String = rule.to_string(),
     }
 
     /// A person or job whose keys have ended.
-    pub struct SignOutBody of(mark: ConfigVersion, names: Vec<String>) {
-        change: u64 = mark.change.get(),
-        hash: String = format_config_hash(mark),
+    pub struct SignOutBody of(config_version: ConfigVersion, names: Vec<String>) {
+        change: u64 = config_version.change.get(),
+        hash: String = format_config_hash(config_version),
         /// Each `USER+NAME` under which it could sign in.
         names: Vec<String>,
     }
@@ -57,7 +57,10 @@ pub(crate) async fn add(context: Context, fields: Box<TrustRuleParams>) -> Handl
         )
     };
     let claims = fields.claims.ok_or_else(|| missing("claims"))?;
-    let claims: Result<_, _> = claims.iter().map(|it| ClaimCondition::parse(it)).collect();
+    let claims: Result<_, _> = claims
+        .iter()
+        .map(|text| ClaimCondition::parse(text))
+        .collect();
     let mut id = TrustRuleId::default();
     getrandom::fill(&mut id.0).map_err(|error| {
         tracing::error!(%error, "the system has no random numbers for a trust rule");
@@ -78,7 +81,7 @@ pub(crate) async fn add(context: Context, fields: Box<TrustRuleParams>) -> Handl
             .redirect_uris
             .iter()
             .flatten()
-            .map(|it| trim_pasted_value(it).to_owned())
+            .map(|uri| trim_pasted_value(uri).to_owned())
             .collect(),
     };
     let mut warnings = Vec::new();
@@ -99,8 +102,12 @@ pub(crate) async fn add(context: Context, fields: Box<TrustRuleParams>) -> Handl
         }));
         Ok(Change::Trust(Box::new(rule)))
     };
-    let (mark, slot) = context.change_config(fields.by, change).await?;
-    let response = response_with_version_etag(mark, slot, &NewTrustRuleBody::of(mark, id));
+    let (config_version, slot) = context.change_config(fields.by, change).await?;
+    let response = response_with_version_etag(
+        config_version,
+        slot,
+        &NewTrustRuleBody::of(config_version, id),
+    );
     add_warnings_to_success(Ok(response), warnings).await
 }
 
@@ -147,10 +154,10 @@ pub(crate) async fn sign_out(context: Context, fields: Box<ChangeParams>) -> Han
         names = shared.rights().names_signed_out_by(&record);
         Ok(Change::SignOut(Box::new(record)))
     };
-    let (mark, slot) = context.change_config(fields.by, change).await?;
+    let (config_version, slot) = context.change_config(fields.by, change).await?;
     Ok(response_with_version_etag(
-        mark,
+        config_version,
         slot,
-        &SignOutBody::of(mark, names),
+        &SignOutBody::of(config_version, names),
     ))
 }

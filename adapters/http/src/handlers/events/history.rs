@@ -41,7 +41,7 @@ documents! {
     /// Past events.
     struct PastEventsBody<'a> of(found: &'a FoundEvents, cursor: Option<String>, coverage: CoverageBody, now: TimeOfDay) {
         events: Vec<PastEventBody<'a>> =
-            found.records().map(|it| PastEventBody::of(&it, it.lock_event(), now)).collect(),
+            found.records().map(|record| PastEventBody::of(&record, record.lock_event(), now)).collect(),
         /// Continues the list, if more events may follow.
         cursor?: Option<String>,
         #[serde(flatten)]
@@ -56,7 +56,7 @@ documents! {
         age_ms: u64 = millis(now.since(record.time)),
         lock?: Option<String> = (!record.lock.is_empty()).then(|| Key::copied(record.lock).to_string()),
         #[serde(flatten)]
-        mode: Option<ModeBody> = of_lock.map(|it| ModeBody::from_mode(it.mode)),
+        mode: Option<ModeBody> = of_lock.map(|event| ModeBody::from_mode(event.mode)),
         /// The name that the client gave itself.
         holder?: Option<Cow<'a, str>> = (of_lock.is_some() || !record.holder.is_empty()).then(|| utf8_lossy(record.holder)),
         /// The authenticated user of the claim, the push or the change.
@@ -64,26 +64,26 @@ documents! {
         owner?: Option<Cow<'a, str>> = non_empty_text(record.owner),
         /// For a wait for a pool: its selector. The wait may begin and end at different devices.
         labels?: Option<Cow<'a, str>> = non_empty_text(record.pool),
-        fence?: Option<u64> = of_lock.and_then(|it| fence_if_granted(it.claim)),
-        ticket?: Option<String> = of_lock.and_then(|it| ticket_if_waiting(it.claim)),
-        item?: Option<String> = record.item().map(|it| it.to_string()),
+        fence?: Option<u64> = of_lock.and_then(|event| fence_if_granted(event.claim)),
+        ticket?: Option<String> = of_lock.and_then(|event| ticket_if_waiting(event.claim)),
+        item?: Option<String> = record.item().map(|item| item.to_string()),
         /// For an event of a worker's grant: the number of the attempt.
-        attempt?: Option<u32> = of_lock.and_then(|it| Some(it.details.attempt?.number)),
+        attempt?: Option<u32> = of_lock.and_then(|event| Some(event.details.attempt?.number)),
         /// For the end of a wait or a grant: how it ended.
-        outcome?: Option<&'static str> = of_lock.and_then(|it| Some(it.outcome()?.name())),
+        outcome?: Option<&'static str> = of_lock.and_then(|event| Some(event.outcome()?.name())),
         /// For `granted` and `left`: how long the claim waited.
         waited_ms?: Option<u64> = of_lock
-            .filter(|it| matches!(it.kind, LockEventKind::Granted | LockEventKind::Left))
-            .map(|it| it.elapsed_ms),
+            .filter(|event| matches!(event.kind, LockEventKind::Granted | LockEventKind::Left))
+            .map(|event| event.elapsed_ms),
         /// For the end of a grant: how long it was held.
-        held_ms?: Option<u64> = of_lock.filter(|it| it.kind.is_grant_end()).map(|it| it.elapsed_ms),
-        lock_delay_ms?: u64 = of_lock.map_or(0, |it| it.delay_ms.into()),
+        held_ms?: Option<u64> = of_lock.filter(|event| event.kind.is_grant_end()).map(|event| event.elapsed_ms),
+        lock_delay_ms?: u64 = of_lock.map_or(0, |event| event.delay_ms.into()),
         by?: Option<Cow<'a, str>> = non_empty_text(record.by),
         reason?: Option<Cow<'a, str>> = non_empty_text(record.reason).filter(|_| !record.lock.is_empty()),
         /// The description of a change, for people.
         detail?: Option<Cow<'a, str>> = non_empty_text(record.reason).filter(|_| record.lock.is_empty()),
         /// The position of an event of a lock, as in `/v1/events`.
-        at?: Option<String> = record.position().map(|it| it.to_string()),
+        at?: Option<String> = record.position().map(|position| position.to_string()),
     }
 }
 
@@ -131,7 +131,7 @@ async fn respond_with_events(
     let found = searched.found;
     let position = found
         .next_cursor()
-        .map(|it| format!("{}.{}", it.slot, it.index));
+        .map(|cursor| format!("{}.{}", cursor.slot, cursor.index));
     let next = paging.cursor.encode_next(context, position.as_ref());
     let coverage = reader.describe_events(&searched.coverage);
     Ok(reader.respond(&PastEventsBody::of(&found, next, coverage, reader.now())))

@@ -121,7 +121,8 @@ impl MergedPage {
         self.rows.extend(other.rows);
         self.rows
             .sort_by(|a, b| (&a.sort_key, &a.zone).cmp(&(&b.sort_key, &b.zone)));
-        let (mut kept, mut bytes) = (0, 0);
+        let mut kept = 0;
+        let mut bytes = 0;
         for lock in self.rows.chunk_by(|a, b| a.sort_key == b.sort_key) {
             let is_full = kept > 0 && (kept + lock.len() > limit || bytes >= PAGE_BYTES);
             if is_full || end.as_ref().is_some_and(|end| lock[0].sort_key > *end) {
@@ -145,7 +146,9 @@ async fn read_page<L: ZoneList>(
     is_stale: bool,
 ) -> HandlerResult {
     let headers = context.headers();
-    let has_body = headers.get(CONTENT_LENGTH).is_some_and(|it| it != "0")
+    let has_body = headers
+        .get(CONTENT_LENGTH)
+        .is_some_and(|length| length != "0")
         || headers.contains_key(TRANSFER_ENCODING);
     reject_field_if(
         has_body,
@@ -162,8 +165,8 @@ async fn read_page<L: ZoneList>(
     let is_served =
         |zone: &&ZoneId| directory.stage_of(directory.owner_of(**zone)) != GroupStage::Forgotten;
     let wanted = BTreeSet::from_iter(zones.visible.iter().filter(is_served).copied());
-    let others = wanted.iter().filter(|it| !directory.owns(**it));
-    let others = BTreeSet::from_iter(others.map(|it| directory.owner_of(*it))).into_iter();
+    let others = wanted.iter().filter(|zone| !directory.owns(**zone));
+    let others = BTreeSet::from_iter(others.map(|zone| directory.owner_of(*zone))).into_iter();
     let others = Vec::from_iter(others.map(|group| spawn(read_group(context.clone(), group))));
     let mut page = MergedPage::default();
     page.merge(
@@ -211,17 +214,13 @@ async fn read_group(
         .into_body()
         .collect()
         .await
-        .map(|it| it.to_bytes())
+        .map(|body| body.to_bytes())
         .unwrap_or_default();
     let page = serde_json::from_slice(&body).map_err(|_| {
-        let (config, problem) = (
-            context.config(),
-            serde_json::from_slice::<serde_json::Value>(&body),
-        );
-        let (name, problem) = (
-            config.shared().directory().name_of(group),
-            problem.unwrap_or_default(),
-        );
+        let config = context.config();
+        let problem = serde_json::from_slice::<serde_json::Value>(&body);
+        let name = config.shared().directory().name_of(group);
+        let problem = problem.unwrap_or_default();
         let reason = problem["detail"]
             .as_str()
             .unwrap_or("its answer is cut off");

@@ -39,7 +39,7 @@ impl Params for MessageBytes {
         let bytes = match head
             .headers
             .get(CONTENT_TYPE)
-            .is_some_and(|it| it == BINARY)
+            .is_some_and(|value| value == BINARY)
         {
             true => Some(body.to_vec()),
             false => HexMessageParams::read(head, body, warnings)?
@@ -90,7 +90,7 @@ async fn read_history(
     };
     drop(flush_records(context).await); // the caller asks again for what is missing
     let search = history.search(zone, context.principal(), move |view| {
-        view.extract(entries).map(|it| it.encode())
+        view.extract(entries).map(|extract| extract.encode())
     });
     let extract = search
         .await

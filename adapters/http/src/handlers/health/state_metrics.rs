@@ -86,11 +86,13 @@ impl Scrape {
 
     fn add_members(&self, shared: &SharedConfig, has_moved: bool) {
         let members = || shared.members().iter();
-        let unapproved = members().filter(|it| matches!(it.next, Some(PlannedRole::Ask(_))));
+        let unapproved =
+            members().filter(|member| matches!(member.next, Some(PlannedRole::Ask(_))));
         let help = "Servers that wait for an operator's approval.";
         self.gauge("tenure_members_unapproved", help, unapproved.count() as f64);
-        let addresses = members().flat_map(|it| [&it.peer, &it.client, &it.http]);
-        let invalid = addresses.filter(|it| !it.is_empty() && Address::parse(it).is_err());
+        let addresses = members().flat_map(|member| [&member.peer, &member.client, &member.http]);
+        let invalid =
+            addresses.filter(|address| !address.is_empty() && Address::parse(address).is_err());
         let wrong = invalid.count() + usize::from(has_moved);
         let help =
             "Configured addresses that are invalid, or at which this server does not listen.";
@@ -189,7 +191,7 @@ impl Scrape {
         let help = "Age of the oldest change of users or zones that a `group` lacks, or the time for which its link with `home` has been broken. Servers of `home` report all other groups, and other servers their own.";
         let lags = self.gauges("tenure_group_lag_seconds", help, &["group"]);
         for (id, group) in directory.groups() {
-            if let Some(lag) = state.with_state(|it| it.lag_of(*id, state.now())) {
+            if let Some(lag) = state.with_state(|groups| groups.lag_of(*id, state.now())) {
                 lags.with_label_values(&[group.name()])
                     .set(lag.age.as_secs_f64());
             }

@@ -53,15 +53,20 @@ documents! {
 /// Asks a holder for its lock, and gives it time to finish.
 pub(crate) async fn revoke(context: Context, fields: Box<RevokeParams>) -> HandlerResult {
     let after_ms = fields.after.map_or(0, ParsedDuration::as_ms);
-    let cause = (fields.by, fields.reason);
-    force_end_grant(context, fields.fence, Some(after_ms), cause).await
+    force_end_grant(
+        context,
+        fields.fence,
+        Some(after_ms),
+        fields.by,
+        fields.reason,
+    )
+    .await
 }
 
 /// Takes a lock from its holder at once.
 pub(crate) async fn force_unlock(context: Context, fields: Box<ForceParams>) -> HandlerResult {
     require_hard_flag(fields.hard)?;
-    let cause = (fields.by, fields.reason);
-    force_end_grant(context, fields.fence, None, cause).await
+    force_end_grant(context, fields.fence, None, fields.by, fields.reason).await
 }
 
 /// Ends another client's grant, if it is still the one that the operator looked at.
@@ -69,7 +74,8 @@ async fn force_end_grant(
     context: Context,
     fence: Option<Fence>,
     after_ms: Option<u64>,
-    cause: (Option<String>, Option<String>),
+    by: Option<String>,
+    reason: Option<String>,
 ) -> HandlerResult {
     let expected = context.if_match_fence()?;
     let differs = fence.zip(expected).is_some_and(|(one, other)| one != other);
@@ -83,7 +89,7 @@ async fn force_end_grant(
         key: key.clone(),
         fence,
         after_ms,
-        cause: operator_and_reason(&context, cause)?,
+        cause: operator_and_reason(&context, by, reason)?,
     });
     let decided = context
         .submit_change(context.idempotency_identity()?, request)
@@ -110,7 +116,7 @@ pub(crate) async fn kill_session(context: Context, fields: Box<KillParams>) -> H
     require_hard_flag(fields.hard)?;
     let request = ClientRequest::Kill(command::Kill {
         session: context.session_in_path()?,
-        cause: operator_and_reason(&context, (fields.by, fields.reason))?,
+        cause: operator_and_reason(&context, fields.by, fields.reason)?,
     });
     let decided = context
         .submit_change(context.idempotency_identity()?, request)
@@ -132,7 +138,8 @@ fn require_hard_flag(hard: Option<bool>) -> Result<(), Problem> {
 /// The operator and the reason. The default for the operator is the address of the client.
 fn operator_and_reason(
     context: &Context,
-    (by, reason): (Option<String>, Option<String>),
+    by: Option<String>,
+    reason: Option<String>,
 ) -> Result<Cause, Problem> {
     let reason = reason.filter(|reason| !reason.is_empty());
     let detail = "a reason is required, for the logs and the history";

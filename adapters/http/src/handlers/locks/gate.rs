@@ -27,7 +27,8 @@ pub(crate) async fn pass_or_remove_gate(
     context: Context,
     fields: Box<GateParams>,
 ) -> HandlerResult {
-    let (fence, removes) = (fields.fence, fields.remove.unwrap_or_default());
+    let fence = fields.fence;
+    let removes = fields.remove.unwrap_or_default();
     if fence.is_none() && !removes {
         let detail = "the fence of the client that wants to write is required; `remove=true` removes the gate";
         return Err(Problem::missing_field("fence", detail));

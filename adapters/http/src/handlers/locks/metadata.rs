@@ -101,7 +101,7 @@ pub(crate) async fn edit_taints(context: Context, fields: Box<EditParams>) -> Ha
     let looks_like_prefix = context
         .lock_key()
         .path()
-        .is_some_and(|it| it.ends_with('*'));
+        .is_some_and(|path| path.ends_with('*'));
     let detail = "for a prefix, use /v1/locks:taint?prefix=…; for one lock whose name ends with *, use :write";
     reject_field_if(looks_like_prefix, "lock", detail)?;
     let edit = TagEdit::taints(context.lock_key(), fields.set.unwrap_or_default());

@@ -46,7 +46,9 @@ pub(crate) async fn verify_grant(context: Context, mut fields: Box<VerifyParams>
     let fence = match fields.owner.take() {
         None => named_fence(&context, &fields)?,
         Some(owner) => match Box::pin(context.find_owned_grant(owner, token)).await? {
-            OwnedGrant::Held(proof) if fields.fence.is_none_or(|it| it == proof.fence) => {
+            OwnedGrant::Held(proof)
+                if fields.fence.is_none_or(|expected| expected == proof.fence) =>
+            {
                 proof.fence
             }
             OwnedGrant::Held(_) | OwnedGrant::NotHeld(_) => Fence::default(),
@@ -72,8 +74,10 @@ pub(crate) async fn verify_grant(context: Context, mut fields: Box<VerifyParams>
     let keyring = context.state().keyring.current();
     let receipt = match (&verdict.held, keyring.receipt_signer()) {
         (Some(held), Some(signer)) if signs => Some(signer.issue_receipt(
-            (config.shared(), context.zone()),
-            (verdict, held),
+            config.shared(),
+            context.zone(),
+            verdict,
+            held,
             bound.as_ref(),
         )),
         _ => None,

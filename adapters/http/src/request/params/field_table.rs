@@ -48,7 +48,8 @@ const BOUND: FieldParser<Option<u64>> = Parsed(
     "expected a number, or \"none\"",
 );
 const SELECTOR: FieldParser<Selector> = Custom(parsers::parse_selector);
-const ORDER: FieldParser<Order> = Checked(|text| Order::parse(text).map_err(|it| it.to_string()));
+const ORDER: FieldParser<Order> =
+    Checked(|text| Order::parse(text).map_err(|error| error.to_string()));
 const SEQ: FieldParser<RequestSeq> = Parsed(
     parsers::parse_request_seq,
     "expected the number of a request: 1, 2, 3 …",

@@ -31,8 +31,10 @@ fn parse_lock_entry(field: &FieldSpec, json: &RawValue) -> Result<Part, Problem>
         let shape = r#"expected {"lock": "deploy/prod"}, or {"key_values": {…}}"#;
         return Err(Problem::bad_value("all", shape));
     };
-    let (mut key, mut mode) = (None, None);
-    let (mut permits, mut capacity) = (None, None);
+    let mut key = None;
+    let mut mode = None;
+    let mut permits = None;
+    let mut capacity = None;
     for (name, raw) in members {
         let value = RawField::Json(raw);
         if PART.contains(&&*name) && value.is_null() {

@@ -165,15 +165,17 @@ pub(super) fn parse_count<T: TryFrom<u64>>(
     field: &FieldSpec,
     value: RawField<'_>,
 ) -> Result<T, Problem> {
-    parse_count_in_range(field.number_range(), field, value)
+    let (min, max) = field.number_range();
+    parse_count_in_range(min, max, field, value)
 }
 
 pub(super) fn parse_permits(field: &FieldSpec, value: RawField<'_>) -> Result<u32, Problem> {
-    parse_count_in_range((1, PERMITS_MAX.into()), field, value)
+    parse_count_in_range(1, PERMITS_MAX.into(), field, value)
 }
 
 fn parse_count_in_range<T: TryFrom<u64>>(
-    (min, max): (u64, u64),
+    min: u64,
+    max: u64,
     field: &FieldSpec,
     value: RawField<'_>,
 ) -> Result<T, Problem> {
@@ -276,7 +278,7 @@ pub(super) fn parse_names(field: &FieldSpec, value: RawField<'_>) -> Result<Vec<
     let names = text
         .split(',')
         .map(trim_pasted_value)
-        .filter(|it| !it.is_empty());
+        .filter(|name| !name.is_empty());
     (!text.contains('='))
         .then(|| names.map(String::from).collect())
         .ok_or_else(bad)

@@ -74,7 +74,7 @@ impl CivilText {
         }) = words.next()
         {
             if word == "-" && found.clock.is_some() {
-                let end = words.next().and_then(|it| Clock::parse(&it.text));
+                let end = words.next().and_then(|word| Clock::parse(&word.text));
                 set_once(&mut found.until, end).ok_or(EXPECTED)?;
             } else if word.starts_with(['+', '-']) {
                 found
@@ -112,7 +112,7 @@ impl CivilText {
             _ if word.contains(':') || word.ends_with("am") || word.ends_with("pm") => {
                 set_once(&mut self.clock, Clock::parse(word))
             }
-            _ if word.bytes().all(|it| it.is_ascii_alphabetic()) => match parse_month(word) {
+            _ if word.bytes().all(|byte| byte.is_ascii_alphabetic()) => match parse_month(word) {
                 Some(month) => set_once(&mut self.month, Some(month)),
                 None => set_once(&mut self.abbreviation, self.clock.map(|_| word.to_owned())),
             },
@@ -137,7 +137,7 @@ impl CivilText {
             Some(offset)
                 if self
                     .offset
-                    .is_none_or(|it| it == Offset::UTC || it == offset) =>
+                    .is_none_or(|known| known == Offset::UTC || known == offset) =>
             {
                 self.offset = Some(offset);
                 Some(())
@@ -173,7 +173,7 @@ impl CivilText {
     }
 
     pub(super) fn clock_time(&self) -> Option<Time> {
-        self.clock.map(|it| it.time)
+        self.clock.map(|clock| clock.time)
     }
 
     pub(super) fn resolve(&self, today: Date, zone: &TimeZone) -> Result<TypedTime, String> {
@@ -210,10 +210,10 @@ impl CivilText {
     /// A date without a year, as syslog writes it, is the last such date. So is a day of the week.
     fn date(&self, today: Date) -> Option<Date> {
         let Some((month, day)) = self.month.zip(self.day) else {
-            let mut days = std::iter::successors(Some(today), |it| it.yesterday().ok());
+            let mut days = std::iter::successors(Some(today), |day| day.yesterday().ok());
             let is_weekday = |day: &Date| {
                 self.weekday
-                    .is_none_or(|it| it as i8 == day.weekday().to_monday_zero_offset())
+                    .is_none_or(|weekday| weekday as i8 == day.weekday().to_monday_zero_offset())
             };
             return match self.days_ago {
                 Some(ago) => days.nth(ago.into()),
@@ -312,7 +312,7 @@ fn split_words(text: &str) -> Vec<Word> {
         }
         let parts = split_word(&word);
         let begins_with_clock = parts[0].is_empty();
-        let parts = parts.into_iter().filter(|it| !it.is_empty());
+        let parts = parts.into_iter().filter(|part| !part.is_empty());
         words.extend(parts.map(|text| Word {
             text: text.to_owned(),
             may_end_range: begins_with_clock,
@@ -357,8 +357,8 @@ fn parse_any_offset(word: &str) -> Option<Offset> {
     let (hours, minutes) = digits
         .split_at_checked(2)
         .filter(|(_, minutes)| [0, 2].contains(&minutes.len()))?;
-    let minutes: i32 =
-        parse_digits(&format!("0{minutes}")).filter(|it| it % 15 == 0 && *it < 60)?;
+    let minutes: i32 = parse_digits(&format!("0{minutes}"))
+        .filter(|minutes| minutes % 15 == 0 && *minutes < 60)?;
     let size = 60 * parse_digits::<i32>(hours)? + minutes;
     let total = match sign {
         "+" => size,
@@ -390,7 +390,7 @@ fn find_name(names: &[&str], word: &str) -> Option<usize> {
 fn parse_digits<T: std::str::FromStr>(text: &str) -> Option<T> {
     text.parse()
         .ok()
-        .filter(|_| text.bytes().all(|it| it.is_ascii_digit()))
+        .filter(|_| text.bytes().all(|byte| byte.is_ascii_digit()))
 }
 
 /// `None` if there is no value, or a second one.

@@ -29,7 +29,8 @@ impl CodeSender {
     /// A proxy appends its client to `X-Forwarded-For`, so only the last entry counts.
     pub(crate) fn new(address: Option<IpAddr>, headers: &HeaderMap) -> Self {
         let last = headers.get_all("x-forwarded-for").iter().next_back();
-        let proxied = last.and_then(|it| it.to_str().ok()?.rsplit(',').next()?.trim().parse().ok());
+        let proxied =
+            last.and_then(|value| value.to_str().ok()?.rsplit(',').next()?.trim().parse().ok());
         Self { address, proxied }
     }
 }
@@ -48,7 +49,7 @@ impl CodeLimit {
         let neighbors = self
             .0
             .keys()
-            .filter(|it| it.address == from.address)
+            .filter(|client| client.address == from.address)
             .count();
         if neighbors >= PROXIED_MAX && !self.0.contains_key(&from) {
             from.proxied = None;

@@ -70,8 +70,8 @@ impl<T: Send + Sync + 'static> DocumentCache<T> {
         let younger_than = |age| {
             lock(&self.document)
                 .as_ref()
-                .filter(|it| now.since(it.at) < age)
-                .map(|it| Arc::clone(&it.value))
+                .filter(|cached| now.since(cached.at) < age)
+                .map(|cached| Arc::clone(&cached.value))
         };
         let sufficient = |age| younger_than(age).filter(|document| is_sufficient(document));
         if let Some(fresh) = sufficient(FRESH_FOR) {

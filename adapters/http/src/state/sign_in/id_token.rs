@@ -83,7 +83,7 @@ impl<'a> IdToken<'a> {
         if let Some(kind) = header
             .typ
             .as_ref()
-            .filter(|it| it.to_ascii_lowercase().ends_with("+jwt"))
+            .filter(|kind| kind.to_ascii_lowercase().ends_with("+jwt"))
         {
             return Err(SignInError::refused(
                 "this is no ID token, since its typ is",
@@ -103,8 +103,8 @@ impl<'a> IdToken<'a> {
 
     /// A token may name no key if the issuer has only one (OpenID Connect Core, 10.1).
     pub(super) fn find_key<'k>(&self, keys: &'k [IssuerKey]) -> Option<&'k IssuerKey> {
-        keys.iter().find(|it| {
-            it.fits(self.header.alg) && (self.header.kid.is_none() || it.id == self.header.kid)
+        keys.iter().find(|key| {
+            key.fits(self.header.alg) && (self.header.kid.is_none() || key.id == self.header.kid)
         })
     }
 
@@ -124,7 +124,7 @@ impl<'a> IdToken<'a> {
         validation.validate_aud = false;
         let decoded = jsonwebtoken::decode(self.text, &key.key, &validation);
         decoded
-            .map(|it| Claims(it.claims))
+            .map(|token| Claims(token.claims))
             .map_err(|error| match error.kind() {
                 ErrorKind::ExpiredSignature => {
                     SignInError::Refused("the claim exp is in the past".into())

@@ -49,7 +49,7 @@ pub(super) async fn read_file(path: &Path) -> Result<String, String> {
     };
     run_blocking(read)
         .await
-        .and_then(|it| it)
+        .and_then(|result| result)
         .map_err(|error| format!("{}: {error}", path.display()))
 }
 
@@ -137,9 +137,10 @@ impl IssuerSettings {
         let connector =
             Connector::for_external_host(url.address().host(), read_file(&path).await?.as_bytes());
         let connector = connector.map_err(|error| format!("{}: {error}", path.display()))?;
-        let variable = |name| ForwardProxy::read_variable(name, &|it| env::var_os(it));
+        let variable =
+            |name| ForwardProxy::read_variable(name, &|variable_name| env::var_os(variable_name));
         let proxy = variable("https_proxy")
-            .map(|it| ForwardProxy::parse(&it, Some(&variable("no_proxy").unwrap_or_default())));
+            .map(|url| ForwardProxy::parse(&url, Some(&variable("no_proxy").unwrap_or_default())));
         let proxy = proxy
             .transpose()
             .map_err(|advice| format!("HTTPS_PROXY is invalid: {advice}"))?;

@@ -33,7 +33,7 @@ impl Discovery {
     pub(crate) fn scope(&self) -> String {
         let mut scopes = vec!["openid", "email", "profile", "groups"];
         scopes.retain(|scope| match &self.scopes_supported {
-            Some(known) => *scope == "openid" || known.iter().any(|it| it == scope),
+            Some(known) => *scope == "openid" || known.iter().any(|supported| supported == scope),
             None => *scope != "groups",
         });
         scopes.join(" ")

@@ -77,7 +77,7 @@ fn read_as_host(large: &mut LargeState) {
         )
     });
     assert_eq!(sample, (10, 100));
-    let mut count = OldTokenCount::new(now);
+    let mut count = OldTokenCount::new(rig.machine().applied(), rig.machine().stamp());
     let older = (0..).find_map(|_| rig.read(|machine| count.resume(machine)));
     assert_eq!(
         older,
@@ -180,7 +180,7 @@ fn selector(text: &str) -> Option<Selector> {
 fn explain(inner: ClientRequest) -> ClientRequest {
     let (inner, is_stale) = (Box::new(inner), false);
     ClientRequest::Explain {
-        ask: inner,
+        body: inner,
         is_stale,
     }
 }

@@ -56,7 +56,7 @@ pub(super) fn request(request: ClientRequest) -> Request {
         from: None,
         claimant: None,
         timing: RequestTiming::default(),
-        ask: request,
+        body: request,
     }
 }
 

@@ -25,7 +25,7 @@ impl Dialer {
     /// Whether an ingress has answered the last connection to this address.
     pub fn is_ingress(&self, address: &str) -> bool {
         self.ingress_at(address)
-            .is_some_and(|it| it.state() != IngressState::Unseen)
+            .is_some_and(|ingress| ingress.state() != IngressState::Unseen)
     }
 
     /// Whether the settings allow an ingress at this address.

@@ -45,7 +45,8 @@ pub(super) struct Endpoint {
 impl Endpoint {
     /// Checks the files, so that a mistake ends the start.
     pub(super) fn open(webhook: &Webhook) -> Result<Self, WebhookError> {
-        let (url, token) = (webhook.url(), read_bearer_token(webhook)?);
+        let url = webhook.url();
+        let token = read_bearer_token(webhook)?;
         if token.is_some() && !url.has_tls() && !url.address().is_loopback() {
             tracing::warn!(
                 "the token of the webhook crosses the network without TLS: use https://"

@@ -48,7 +48,8 @@ impl WebhookOutcomes {
     pub(super) fn record(&mut self, posted: &Result<(), String>) {
         let result = if posted.is_ok() { DELIVERED } else { FAILED };
         POSTED.with_label_values(&[result]).inc();
-        let (receiver, now) = (&self.receiver, clock::now());
+        let receiver = &self.receiver;
+        let now = clock::now();
         match posted {
             Ok(()) if self.is_failing => {
                 tracing::info!(%receiver, "the webhook is notified again");

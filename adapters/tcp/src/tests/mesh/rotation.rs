@@ -13,12 +13,7 @@ fn start(authorities: &Authorities, config: &Config, listener: Listener) -> Serv
     let dialer = Dialer::with(Connector::for_local_cluster(&me), OnLoopback::Tls);
     let listener = listener.with_tls(Some(acceptor));
     let incarnation = 100 + config.me().get();
-    start_with_dialer(
-        dialer,
-        config,
-        listener,
-        (incarnation, Box::new(|_| Ok(()))),
-    )
+    start_with_dialer(dialer, config, listener, incarnation, Box::new(|_| Ok(())))
 }
 
 /// A removed server must not stay connected with the old key. A server that has the new key connects

@@ -328,8 +328,8 @@ impl Machine {
             "a taint sets aside neither a conversion nor an offer",
         )?;
         let callers = ticket.presence.iter();
-        let others = callers.flat_map(|it| &it.other_locks);
-        let others = others.map(|it| it.key.as_bytes());
+        let others = callers.flat_map(|presence| &presence.other_locks);
+        let others = others.map(|part| part.key.as_bytes());
         let known: Vec<&[u8]> = self.requested_lock_keys(ticket).chain(others).collect();
         let is_alternative = |part: &Part| {
             ticket.requested_locks().is_none()

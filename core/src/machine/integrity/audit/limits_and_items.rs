@@ -65,7 +65,7 @@ impl Machine {
             });
         let others = requested
             .iter()
-            .filter(|it| it.key.kind() != KeyKind::Plain);
+            .filter(|part| part.key.kind() != KeyKind::Plain);
         let is_plain = !ticket.is_any_of_claim() && !ticket.is_reentrant();
         let is_sound = is_sound && is_plain && others.count() == 1;
         ensure(
@@ -73,7 +73,9 @@ impl Machine {
             "an indirect claim has the pairs that find its locks",
         )?;
         let entries = self.claimed_locks(ticket);
-        let entries: Vec<&[u8]> = entries.map(|it| &*self.locks.at(it.lock).key).collect();
+        let entries: Vec<&[u8]> = entries
+            .map(|entry| &*self.locks.at(entry.lock).key)
+            .collect();
         let mut visible = entries.iter().copied().filter(|key| !is_limit_counter(key));
         let is_requested = |key: &[u8]| requested.iter().any(|part| part.key.as_bytes() == key);
         let is_ready = |channel| {
@@ -95,12 +97,14 @@ impl Machine {
 
     /// Checks that searches skip the channel of an item only for a reason.
     fn audit_search_marks(&self, item: &Item) -> AuditResult {
-        let (zone, channel) = (item.zone, item.channel.as_bytes());
+        let zone = item.zone;
+        let channel = item.channel.as_bytes();
         let kinds = self.items.worker_kinds_in(zone).iter();
         for kind in kinds.filter(|kind| kind.workers.queue() == item.channel.queue()) {
             let verdict = item.marks.verdicts.for_kind(kind.id);
-            let is_right = verdict
-                .is_none_or(|it| it == self.worker_accepts_channel(zone, &kind.request, channel));
+            let is_right = verdict.is_none_or(|verdict| {
+                verdict == self.worker_accepts_channel(zone, &kind.request, channel)
+            });
             ensure(is_right, "a channel knows the workers that accept it")?;
         }
         let group = item
@@ -112,7 +116,7 @@ impl Machine {
         };
         let counters = self.applicable_counters(zone, channel, 1).ok();
         let is_own = group.blocker == item.channel
-            || counters.is_none_or(|all| all.iter().any(|it| it.key == group.blocker));
+            || counters.is_none_or(|all| all.iter().any(|part| part.key == group.blocker));
         ensure(is_own, "a channel waits at one of its locks")?;
         let is_open = group.availability >= self.lock_availability(zone, &group.blocker);
         ensure(is_open, "a group is open if its lock has room")
@@ -128,19 +132,22 @@ impl Machine {
                 .queues
                 .next_to_serve(queue)
                 .map(|at| self.ticket_of_queue_entry(at));
-            let front = front.filter(|it| {
-                self.is_ticket_alive(it) && !it.is_set_aside() && !self.awaits_taint_review(it)
+            let front = front.filter(|ticket| {
+                self.is_ticket_alive(ticket)
+                    && !ticket.is_set_aside()
+                    && !self.awaits_taint_review(ticket)
             });
             let lock = &self.locks.at(queue.lock).key;
-            let front = front.filter(|it| {
+            let front = front.filter(|ticket| {
                 !self
                     .reviews
-                    .is_counter_under_review((it.zone, it.queue_key()), lock)
+                    .is_counter_under_review(ticket.zone, ticket.queue_key(), lock)
             });
-            if let Some(claim) = front.and_then(|ticket| Some((ticket, ticket.requested_locks()?)))
+            if let Some(ticket) = front
+                && let Some(requested) = ticket.requested_locks()
             {
                 let is_free = matches!(
-                    self.resolve_ticket_locks(claim, &mut ChannelSearch::unlimited()),
+                    self.resolve_ticket_locks(ticket, requested, &mut ChannelSearch::unlimited()),
                     Ok(ResolvedLocks::Free { .. })
                 );
                 ensure(!is_free, "a waiting indirect claim is blocked")?;

@@ -32,14 +32,14 @@ use core::mem::take;
 impl Ticket {
     /// How many locks the claim takes, if it is one for any.
     pub(in crate::machine) fn wanted_count(&self) -> usize {
-        let count = self.options().and_then(|it| it.any_count);
+        let count = self.options().and_then(|options| options.any_count);
         count.map_or(1, usize::from)
     }
 
     /// Whether the claim began as one for any, even if it has no choice at the moment.
     pub(in crate::machine) fn began_as_any_of_claim(&self) -> bool {
         self.options()
-            .is_some_and(|it| it.any || it.any_count.is_some())
+            .is_some_and(|options| options.any || options.any_count.is_some())
     }
 
     pub(in crate::machine) fn set_any_of_claim(&mut self, is_any_of: bool) {
@@ -80,13 +80,19 @@ impl Machine {
             let is_open = |part: &&Part| check(&one(part)).is_ok();
             let open = acquire.parts.iter().filter(is_open).cloned();
             let open = LockSet::new(open.collect()).ok();
-            let open = open.filter(|it| it.count() >= wanted).ok_or_else(|| {
-                // An owner's other devices are rarely why it gets none of a pool.
-                let refusals = acquire.parts.iter().filter_map(|it| check(&one(it)).err());
-                let mut quotas = refusals
-                    .filter(|it| acquire.pool.is_some() && matches!(it, Refusal::UserFull(_)));
-                quotas.next().unwrap_or(refusal)
-            })?;
+            let open = open
+                .filter(|locks| locks.count() >= wanted)
+                .ok_or_else(|| {
+                    // An owner's other devices are rarely why it gets none of a pool.
+                    let refusals = acquire
+                        .parts
+                        .iter()
+                        .filter_map(|part| check(&one(part)).err());
+                    let mut quotas = refusals.filter(|refusal| {
+                        acquire.pool.is_some() && matches!(refusal, Refusal::UserFull(_))
+                    });
+                    quotas.next().unwrap_or(refusal)
+                })?;
             choice.parts = open;
             // The index of the first lock to try counts all locks that the client named.
             let from = usize::from(from) % acquire.parts.count();
@@ -119,13 +125,13 @@ impl Machine {
                 && acquire
                     .pool
                     .as_ref()
-                    .is_none_or(|it| self.is_in_pool(zone, it, part.key.as_bytes()))
+                    .is_none_or(|pool| self.is_in_pool(zone, pool, part.key.as_bytes()))
         });
         let wanted = acquire.wanted_count();
         let chosen = free.take(wanted).map(|(part, _)| Part::clone(part));
         LockSet::new(chosen.collect())
             .ok()
-            .filter(|it| it.count() == wanted)
+            .filter(|locks| locks.count() == wanted)
     }
 
     /// The locks that a waiting claim for any would get, if enough are free. If a grant is `transferred`
@@ -135,10 +141,12 @@ impl Machine {
         ticket: &Ticket,
         transferred: Option<Ref<Grant>>,
     ) -> Option<PerLock<Ref<Lock>>> {
-        let held_mode = |it: &ClaimedLock| self.grants.packed_mode_of(transferred?, it.lock);
-        let is_passed = |it: &ClaimedLock| {
-            let old = held_mode(it);
-            old.is_some() && self.can_lock_admit_mode(self.locks.at(it.lock), it.packed_mode, old)
+        let held_mode =
+            |claimed: &ClaimedLock| self.grants.packed_mode_of(transferred?, claimed.lock);
+        let is_passed = |claimed: &ClaimedLock| {
+            let old = held_mode(claimed);
+            old.is_some()
+                && self.can_lock_admit_mode(self.locks.at(claimed.lock), claimed.packed_mode, old)
         };
         let passed = transferred
             .into_iter()
@@ -148,16 +156,22 @@ impl Machine {
             passed.peek()?;
         }
         let queue_key = ticket.queue_key();
-        let is_free = |it: &ClaimedLock| !is_passed(it) && self.can_take_lock_now(queue_key, *it);
+        let is_free = |claimed: &ClaimedLock| {
+            !is_passed(claimed) && self.can_take_lock_now(queue_key, *claimed)
+        };
         let first = ticket
             .pool_terms()
-            .map_or(0, |it| usize::from(it.first_choice));
+            .map_or(0, |terms| usize::from(terms.first_choice));
         let round = self
             .claimed_locks(ticket)
             .skip(first)
             .chain(self.claimed_locks(ticket).take(first));
         let usable = passed.chain(round.filter(is_free));
-        let chosen = PerLock::from_iter(usable.take(ticket.wanted_count()).map(|it| it.lock));
+        let chosen = PerLock::from_iter(
+            usable
+                .take(ticket.wanted_count())
+                .map(|claimed| claimed.lock),
+        );
         (chosen.len() == ticket.wanted_count()).then_some(chosen)
     }
 
@@ -178,9 +192,9 @@ impl Machine {
         let others = ticket.presence.is_some().then(|| {
             let others = self
                 .claimed_locks(ticket)
-                .filter(|it| !chosen.contains(&it.lock));
+                .filter(|claimed| !chosen.contains(&claimed.lock));
             others
-                .map(|it| self.locks.to_lock_part(it.lock, it.packed_mode))
+                .map(|claimed| self.locks.to_lock_part(claimed.lock, claimed.packed_mode))
                 .collect()
         });
         self.leave_queues(at, |other| !chosen.contains(&other));
@@ -223,7 +237,7 @@ impl Machine {
         let callers = self.tickets.presence_mut(at).as_mut();
         let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.other_locks));
         let taints = self.tickets.at(at).taints.as_ref();
-        let has_skipped = taints.is_some_and(|it| !it.skipped_locks.is_empty());
+        let has_skipped = taints.is_some_and(|taints| !taints.skipped_locks.is_empty());
         let is_for_pool = self.tickets.at(at).pool_class().is_some();
         if self.join_queues(at, others) || has_skipped || is_for_pool {
             self.tickets

@@ -51,9 +51,9 @@ impl Machine {
         let named = claim
             .parts
             .iter()
-            .filter_map(|it| self.metadata.get(zone, it.key.as_bytes()));
+            .filter_map(|part| self.metadata.get(zone, part.key.as_bytes()));
         if named
-            .filter(|it| is_free(it))
+            .filter(|device| is_free(device))
             .nth(claim.wanted_count() - 1)
             .is_some()
         {
@@ -92,23 +92,25 @@ impl Machine {
         let after = self
             .metadata
             .devices_from(which, zone, Excluded(start.as_bytes()))
-            .take_while(|it| it.key.starts_with(prefix));
+            .take_while(|device| device.key.starts_with(prefix));
         let before = self
             .metadata
             .devices_from(which, zone, Included(prefix))
-            .take_while(|it| *it.key <= *start.as_bytes());
+            .take_while(|device| *device.key <= *start.as_bytes());
         let terms = class.pool.term_count();
         let mut spent = 0;
         let devices = after
             .chain(before)
             .take(*visits * TERMS_A_VISIT / terms)
             .inspect(|_| spent += terms);
-        let found = devices.filter(|it| is_free(it)).take(class.count.into());
-        let found = Vec::from_iter(found.map(|it| Key::copied(&it.key)));
+        let found = devices
+            .filter(|device| is_free(device))
+            .take(class.count.into());
+        let found = Vec::from_iter(found.map(|device| Key::copied(&device.key)));
         *visits -= spent / TERMS_A_VISIT;
         LockSet::alike(found, class.mode)
             .ok()
-            .filter(|it| it.count() == usize::from(class.count))
+            .filter(|locks| locks.count() == usize::from(class.count))
     }
 
     fn is_free_for_new_claim(
@@ -134,7 +136,7 @@ impl Machine {
 
     /// Whether unfinished work may free a device for a claim that has found its locks taken.
     pub(in crate::machine) fn may_device_become_free(&self, zone: ZoneId, claim: &Acquire) -> bool {
-        let keys = || claim.parts.iter().map(|it| it.key.as_bytes());
+        let keys = || claim.parts.iter().map(|part| part.key.as_bytes());
         if claim.pool.is_none()
             && !keys().any(|key| self.is_kept_for_pool(zone, key, QueueKey::FIRST_SET_ASIDE))
         {
@@ -145,20 +147,20 @@ impl Machine {
         }
         let mut untaken = keys().filter(|key| !self.is_held_exclusively(zone, key));
         let classes = self.tickets.classes().in_zone(zone).map(|(class, _)| class);
-        let seeking = Vec::from_iter(classes.filter(|it| self.is_seeking_devices(zone, it)));
+        let seeking = Vec::from_iter(classes.filter(|class| self.is_seeking_devices(zone, class)));
         let is_deferred = |key| {
             let queue = self
                 .locks
                 .get(zone, key)
-                .and_then(|it| self.queues.for_lock(it));
-            queue.is_some_and(|it| it.is_deferred)
+                .and_then(|lock| self.queues.for_lock(lock));
+            queue.is_some_and(|queue| queue.is_deferred)
         };
         self.has_overdue_release_in(zone)
             || untaken.any(|key| {
                 is_deferred(key)
                     || seeking
                         .iter()
-                        .any(|it| self.is_in_pool(zone, &it.pool, key))
+                        .any(|class| self.is_in_pool(zone, &class.pool, key))
             })
     }
 }

@@ -21,7 +21,7 @@ impl Machine {
                 && ticket
                     .taints
                     .as_ref()
-                    .is_some_and(|it| it.tolerated == class.tolerated)
+                    .is_some_and(|taints| taints.tolerated == class.tolerated)
                 && ticket.wanted_count() == usize::from(class.count)
                 && self.claimed_locks(ticket).count() >= ticket.wanted_count(),
             "a claim for a pool agrees with its class",
@@ -34,7 +34,7 @@ impl Machine {
             let keys = |which| {
                 self.metadata
                     .devices_from(which, zone, Unbounded)
-                    .map(|it| &it.key)
+                    .map(|device| &device.key)
             };
             let untaken = keys(Devices::All).filter(|key| !self.is_held_exclusively(zone, key));
             ensure(
@@ -45,14 +45,14 @@ impl Machine {
         let zones = self
             .zones
             .keys()
-            .filter(|it| self.has_pool_claims(**it) && !self.has_expiry_backlog_in(**it));
+            .filter(|zone| self.has_pool_claims(**zone) && !self.has_expiry_backlog_in(**zone));
         for device in
             zones.flat_map(|zone| self.metadata.devices_from(Devices::All, *zone, Unbounded))
         {
             let lock = self.locks.find(device.zone, &device.key);
             let next = self.next_pool_claim(device).filter(|at| {
                 let turn = self.tickets.at(*at).queue_key_when_connected();
-                lock.is_none_or(|it| self.is_first_in_queue(turn, it))
+                lock.is_none_or(|lock| self.is_first_in_queue(turn, lock))
             });
             for at in next.into_iter().chain(self.claims_short_of(device)) {
                 let is_candidate = self

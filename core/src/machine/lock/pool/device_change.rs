@@ -99,9 +99,9 @@ impl Machine {
             .locks
             .get(zone, key)
             .into_iter()
-            .flat_map(|it| self.grants.holders(it));
+            .flat_map(|lock| self.grants.holders(lock));
         let mut modes = holders.map(|(_, hold)| hold.packed_mode);
-        modes.find(|it| *it != PackedMode::from_mode(Mode::Null)) == Some(PackedMode::EXCLUSIVE)
+        modes.find(|mode| *mode != PackedMode::from_mode(Mode::Null)) == Some(PackedMode::EXCLUSIVE)
     }
 
     /// Adds the devices of a grant that is about to end to the untaken ones.
@@ -122,8 +122,13 @@ impl Machine {
 
     /// Does that for all devices, after a snapshot was read.
     pub(in crate::machine) fn index_untaken_devices(&mut self) {
-        let devices = self.metadata.iter().filter(|(_, it)| it.is_device());
-        for (zone, key) in Vec::from_iter(devices.map(|(_, it)| (it.zone, it.key.clone()))) {
+        let devices = self
+            .metadata
+            .iter()
+            .filter(|(_, metadata)| metadata.is_device());
+        for (zone, key) in
+            Vec::from_iter(devices.map(|(_, device)| (device.zone, device.key.clone())))
+        {
             self.index_new_device(zone, &key);
         }
     }

@@ -73,7 +73,7 @@ impl Machine {
     pub(super) fn device_in_demand(&self, zone: ZoneId, key: &[u8]) -> Option<&LockMetadata> {
         self.has_pool_claims(zone)
             .then(|| self.metadata.get(zone, key))?
-            .filter(|it| it.is_device())
+            .filter(|metadata| metadata.is_device())
     }
 
     /// Whether a claim for a pool gets this lock before `turn`, even if it is not in the queue yet.
@@ -85,7 +85,7 @@ impl Machine {
     ) -> bool {
         let next = self
             .device_in_demand(zone, key)
-            .and_then(|it| self.next_pool_claim(it));
+            .and_then(|device| self.next_pool_claim(device));
         next.is_some_and(|at| self.tickets.at(at).queue_key_when_connected() < turn)
     }
 
@@ -128,9 +128,9 @@ impl Machine {
         let next = self
             .metadata
             .get(zone, key.as_bytes())
-            .and_then(|it| self.next_pool_claim(it));
-        let next = next.filter(|it| {
-            self.is_first_in_queue(self.tickets.at(*it).queue_key_when_connected(), at)
+            .and_then(|device| self.next_pool_claim(device));
+        let next = next.filter(|ticket| {
+            self.is_first_in_queue(self.tickets.at(*ticket).queue_key_when_connected(), at)
         });
         cost + next.map_or(0, |ticket| self.add_candidate(ticket, key))
     }
@@ -144,13 +144,17 @@ impl Machine {
         let ticket = self.tickets.at(at);
         let is_new = self
             .requested_lock_keys(ticket)
-            .all(|it| it != key.as_bytes());
-        let Some(mode) = ticket.pool_class().filter(|_| is_new).map(|it| it.mode) else {
+            .all(|requested| requested != key.as_bytes());
+        let Some(mode) = ticket
+            .pool_class()
+            .filter(|_| is_new)
+            .map(|class| class.mode)
+        else {
             return 0;
         };
         let mut left = Vec::from_iter(self.claimed_locks(ticket));
         let cost = left.len();
-        left.sort_by_cached_key(|it| self.rank_candidate(ticket, *it));
+        left.sort_by_cached_key(|claimed| self.rank_candidate(ticket, *claimed));
         // Long names may leave room for only as many as the claim takes.
         let bytes: usize = self.candidate_lock_keys(ticket).map(<[u8]>::len).sum();
         let has_room = bytes + key.as_bytes().len() <= KEY_BYTES_MAX;
@@ -161,10 +165,12 @@ impl Machine {
         });
         self.tickets.update(at, |ticket| {
             if let Some(taints) = &mut ticket.taints {
-                taints.skipped_locks.retain(|it| has_room && it.key != key);
+                taints
+                    .skipped_locks
+                    .retain(|skipped| has_room && skipped.key != key);
             }
         });
-        self.leave_queues(at, |lock| left.iter().any(|it| it.lock == lock));
+        self.leave_queues(at, |lock| left.iter().any(|claimed| claimed.lock == lock));
         let has_joined = self.join_queues_while(at, Vec::from([Part { key, mode }]), |_, _| true);
         assert!(has_joined, "a device that permits share is no candidate");
         self.apply_taints_to_ticket(at);

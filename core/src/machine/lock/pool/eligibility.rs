@@ -15,17 +15,19 @@ impl Machine {
     pub(in crate::machine) fn is_in_pool(&self, zone: ZoneId, pool: &Pool, key: &[u8]) -> bool {
         self.metadata
             .get(zone, key)
-            .is_some_and(|it| pool.contains(key, &it.labels))
+            .is_some_and(|device| pool.contains(key, &device.labels))
     }
 
     /// Whether a claim must not get one of the locks for which it waits.
     pub(in crate::machine) fn is_lock_excluded(&self, ticket: &Ticket, key: &[u8]) -> bool {
         let zone = ticket.zone;
         let taints = ticket.taints.as_ref();
-        taints.is_some_and(|it| self.untolerated_taints(zone, key, &it.tolerated).is_some())
-            || ticket
-                .pool_class()
-                .is_some_and(|it| !self.is_in_pool(zone, &it.pool, key))
+        taints.is_some_and(|taints| {
+            self.untolerated_taints(zone, key, &taints.tolerated)
+                .is_some()
+        }) || ticket
+            .pool_class()
+            .is_some_and(|class| !self.is_in_pool(zone, &class.pool, key))
             || self.waits_for_thaw(ticket)
             || self.has_lost_device(ticket, key)
     }
@@ -62,14 +64,14 @@ impl Machine {
             && self.may_lock(device.zone, &class.user, &device.key)
             && self
                 .user_allowance(device.zone, &class.user)
-                .is_none_or(|it| it.has_room_for(&device.key, added))
+                .is_none_or(|allowance| allowance.has_room_for(&device.key, added))
     }
 
     /// Whether a device may become a candidate of a waiting claim.
     pub(super) fn can_use_device(&self, ticket: &Ticket, device: &LockMetadata) -> bool {
         ticket
             .pool_class()
-            .is_some_and(|it| self.is_device_permitted(it, device, 0))
+            .is_some_and(|class| self.is_device_permitted(class, device, 0))
             && !self.is_lock_excluded(ticket, &device.key)
     }
 
@@ -96,7 +98,7 @@ impl Machine {
     /// Does that in each zone with claims for pools, since level 7 changes which devices they skip.
     pub(in crate::machine) fn review_eligibility_after_upgrade(&mut self) {
         let zones = self.zones.keys().copied();
-        for zone in Vec::from_iter(zones.filter(|it| self.has_pool_claims(*it))) {
+        for zone in Vec::from_iter(zones.filter(|zone| self.has_pool_claims(*zone))) {
             self.on_eligibility_changed(zone);
         }
     }

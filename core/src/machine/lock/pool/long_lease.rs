@@ -34,7 +34,7 @@ impl Machine {
     pub(in crate::machine) fn has_long_lease(&self, ticket: &Ticket, key: &[u8]) -> bool {
         let class = ticket
             .pool_class()
-            .filter(|it| it.count > 1 && it.mode != Mode::Null);
+            .filter(|class| class.count > 1 && class.mode != Mode::Null);
         let Some(lock) = class.and_then(|_| self.locks.get(ticket.zone, key)) else {
             return false;
         };

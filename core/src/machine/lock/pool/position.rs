@@ -31,14 +31,17 @@ impl Machine {
         let classes = self.tickets.classes();
         let own = classes.members(zone, class);
         if self.level < Level::VERSION_0_6 {
-            return queued
-                .max(1 + len_to_u64(own.map_or(0, |it| it.count_before(turn, &self.tickets))));
+            return queued.max(
+                1 + len_to_u64(own.map_or(0, |members| members.count_before(turn, &self.tickets))),
+            );
         }
         // All claims of a class take their sample of the pool from the first.
-        let own_first = own.and_then(|it| it.first()).map(|at| self.tickets.at(at));
+        let own_first = own
+            .and_then(|members| members.first())
+            .map(|at| self.tickets.at(at));
         let sample = own_first.map_or_else(
             || Vec::from_iter(candidates),
-            |it| self.requested_lock_keys(it).collect(),
+            |first| self.requested_lock_keys(first).collect(),
         );
         let usable = || {
             sample
@@ -79,7 +82,7 @@ impl Machine {
             match self
                 .locks
                 .get(zone, key)
-                .map_or(0, |it| self.count_undispatched_ahead(it, turn))
+                .map_or(0, |lock| self.count_undispatched_ahead(lock, turn))
             {
                 0 => return 0,
                 count => fewest = Some(count.min(fewest.unwrap_or(count))),
@@ -121,8 +124,8 @@ impl Machine {
     fn count_undispatched_ahead(&self, lock: &Lock, turn: QueueKey) -> usize {
         let waiters = self.waiters_of_lock(lock).take(WAITERS_READ_MAX);
         waiters
-            .filter(|(it, _)| {
-                it.queue_key() < turn && (it.offered || it.dispatched_class().is_none())
+            .filter(|(waiter, _)| {
+                waiter.queue_key() < turn && (waiter.offered || waiter.dispatched_class().is_none())
             })
             .count()
     }

@@ -55,7 +55,10 @@ impl SweepScope {
 
     fn add(&mut self, other: Self) {
         self.is_whole |= other.is_whole;
-        other.classes.into_iter().for_each(|it| self.add_class(it));
+        other
+            .classes
+            .into_iter()
+            .for_each(|class| self.add_class(class));
     }
 }
 
@@ -66,14 +69,14 @@ impl Machine {
 
     fn pending_sweeps(&self, zone: ZoneId) -> impl Iterator<Item = &SweepScope> {
         let running = self.sweeps.get(&zone).into_iter();
-        let scopes = running.flat_map(|it| [Some(&it.scope), it.next.as_ref()]);
+        let scopes = running.flat_map(|sweep| [Some(&sweep.scope), sweep.next.as_ref()]);
         scopes.chain([self.tickets.requested_sweep(zone)]).flatten()
     }
 
     fn awaits_sweep(&self, zone: ZoneId, class: &PoolClass) -> bool {
         let is_for_all = self.level < Level::VERSION_0_6;
         self.pending_sweeps(zone)
-            .any(|it| is_for_all || it.is_whole || it.classes.contains(class))
+            .any(|scope| is_for_all || scope.is_whole || scope.classes.contains(class))
     }
 
     /// Whether others wait until a class has seen the devices. They wait for only one of several whole passes
@@ -82,11 +85,11 @@ impl Machine {
         match self
             .sweeps
             .get(&zone)
-            .is_some_and(|it| it.follows_whole_pass)
+            .is_some_and(|sweep| sweep.follows_whole_pass)
         {
             true => self
                 .pending_sweeps(zone)
-                .any(|it| it.classes.contains(class)),
+                .any(|scope| scope.classes.contains(class)),
             false => self.awaits_sweep(zone, class),
         }
     }
@@ -144,7 +147,9 @@ impl Machine {
                 .metadata
                 .devices_from(which, zone, Excluded(&sweep.last_visited));
             let batch = Vec::from_iter(later.take(self.terms_a_key().div_ceil(terms)));
-            let wanted = batch.iter().find(|it| self.needs_visit(it, &claims));
+            let wanted = batch
+                .iter()
+                .find(|device| self.needs_visit(device, &claims));
             let Some(last) = wanted.or(batch.last()) else {
                 let Some(next) = sweep.next else {
                     self.sweeps.remove(&zone);
@@ -177,7 +182,11 @@ impl Machine {
     fn swept_term_count(&self, zone: ZoneId, scope: &SweepScope) -> usize {
         let count = match scope.is_whole {
             true => self.pool_term_count(zone),
-            false => scope.classes.iter().map(|it| it.pool.term_count()).sum(),
+            false => scope
+                .classes
+                .iter()
+                .map(|class| class.pool.term_count())
+                .sum(),
         };
         count.max(1)
     }
@@ -196,7 +205,7 @@ impl Machine {
             || claims
                 .iter()
                 .any(|at| self.tickets.at(*at).is_blocked_by_taint())
-            || scope.classes.iter().any(|it| it.mode == Mode::Null);
+            || scope.classes.iter().any(|class| class.mode == Mode::Null);
         match needs_taken {
             true => Devices::All,
             false => Devices::Untaken,
@@ -206,14 +215,16 @@ impl Machine {
     fn needs_visit(&self, device: &LockMetadata, claims: &[Ref<Ticket>]) -> bool {
         // Its queue may have waited for a claim that has ended before it could join.
         let lock = self.locks.get(device.zone, &device.key);
-        let next = lock.and_then(|it| self.queues.next_to_serve(self.queues.for_lock(it)?));
+        let next = lock.and_then(|lock| self.queues.next_to_serve(self.queues.for_lock(lock)?));
         let may_serve = lock.zip(next).is_some_and(|(lock, at)| {
             self.can_lock_admit_mode(lock, self.queues.entry(at).packed_mode, None)
         });
         let lock = self.locks.find(device.zone, &device.key);
         let mut claims = claims.iter().map(|at| self.tickets.at(*at));
         may_serve
-            || claims.any(|it| self.wants_device(it, device, lock) || self.is_short_of(it, device))
+            || claims.any(|ticket| {
+                self.wants_device(ticket, device, lock) || self.is_short_of(ticket, device)
+            })
     }
 
     /// The first claims that are set aside, and need this device as a candidate even if it is taken.
@@ -230,7 +241,7 @@ impl Machine {
         ticket.is_blocked_by_taint()
             && ticket
                 .pool_class()
-                .is_some_and(|it| self.is_device_permitted(it, device, 0))
+                .is_some_and(|class| self.is_device_permitted(class, device, 0))
             && self
                 .locks
                 .find(device.zone, &device.key)
@@ -249,7 +260,7 @@ impl Machine {
 
     fn visit_device(&mut self, zone: ZoneId, key: &[u8]) {
         let device = self.metadata.get(zone, key).into_iter();
-        for at in Vec::from_iter(device.flat_map(|it| self.claims_short_of(it))) {
+        for at in Vec::from_iter(device.flat_map(|device| self.claims_short_of(device))) {
             let cost = self.add_candidate(at, Key::copied(key));
             self.spend_lock_budget(cost);
         }
@@ -266,11 +277,11 @@ impl Machine {
             let ticket = self.tickets.at(at);
             let has_seen_all = ticket
                 .pool_class()
-                .is_some_and(|it| !self.awaits_sweep(ticket.zone, it));
+                .is_some_and(|class| !self.awaits_sweep(ticket.zone, class));
             if has_seen_all && self.has_booking_lost_all_devices(ticket) {
                 self.expire_ticket(at);
             } else {
-                let locks = Vec::from_iter(self.claimed_locks(ticket).map(|it| it.lock));
+                let locks = Vec::from_iter(self.claimed_locks(ticket).map(|claimed| claimed.lock));
                 self.marked_locks.extend(locks);
             }
         }

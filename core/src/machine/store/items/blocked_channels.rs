@@ -207,8 +207,8 @@ impl Items {
             self.parked.remove(&at.raw());
             self.unindex_group(at);
             let group = self.groups.remove(at);
-            let (zone, (limit, lock)) =
-                (group.zone, limit_and_lock_hashes(group.blocker.as_bytes()));
+            let zone = group.zone;
+            let (limit, lock) = limit_and_lock_hashes(group.blocker.as_bytes());
             for scope in [
                 ReopenScope::Dissolve,
                 ReopenScope::Limit,
@@ -286,11 +286,14 @@ impl Items {
     }
 
     fn next_reopening(&self, zone: ZoneId) -> Option<GroupReopening> {
-        let (limit, scope) = (0, ReopenScope::Dissolve);
+        let limit = 0;
+        let scope = ReopenScope::Dissolve;
         let mut all = self
             .reopening_index
             .range(GroupReopening { zone, limit, scope }..);
-        all.next().map(|(it, _)| *it).filter(|it| it.zone == zone)
+        all.next()
+            .map(|(key, _)| *key)
+            .filter(|key| key.zone == zone)
     }
 
     /// Does one step of the zone's pending reopenings. Returns false if there is none.
@@ -314,7 +317,7 @@ impl Items {
         for at in all {
             let group = self.groups.at(at);
             let queue = self.queue(group.zone, &group.queue);
-            let is_only = queue.is_some_and(|it| !it.groups.contains_key(&group.blocker));
+            let is_only = queue.is_some_and(|queue| !queue.groups.contains_key(&group.blocker));
             let has_channels = self.parked.contains_key(&at.raw());
             ensure(
                 is_only && has_channels,

@@ -43,7 +43,7 @@ impl TreeNode {
 
     fn subtree_verdicts(&self) -> WorkerVerdicts {
         let below = [&self.left, &self.right].into_iter().flatten();
-        below.fold(self.verdicts.clone(), |all, it| all.merge(&it.summary))
+        below.fold(self.verdicts.clone(), |all, node| all.merge(&node.summary))
     }
 
     /// Returns whether the summary has changed. If not, those above it are still correct.
@@ -117,7 +117,7 @@ fn first_not_rejected(
 ) -> Option<&TreeNode> {
     let node = tree
         .as_deref()
-        .filter(|it| it.summary.may_be_accepted_by(kind))?;
+        .filter(|node| node.summary.may_be_accepted_by(kind))?;
     if !(from, Bound::Unbounded).contains(&node.rank) {
         return first_not_rejected(&node.right, from, kind);
     }
@@ -168,8 +168,12 @@ impl ChannelTree {
     fn checked_entries(&self) -> Option<Vec<(ChannelRank, Ref<Item>, &WorkerVerdicts)>> {
         let next = |last: &&TreeNode| first_not_rejected(&self.0, Bound::Excluded(last.rank), None);
         let all = core::iter::successors(first_not_rejected(&self.0, Bound::Unbounded, None), next);
-        all.map(|it| {
-            (it.summary == it.subtree_verdicts()).then_some((it.rank, it.item, &it.verdicts))
+        all.map(|node| {
+            (node.summary == node.subtree_verdicts()).then_some((
+                node.rank,
+                node.item,
+                &node.verdicts,
+            ))
         })
         .collect()
     }

@@ -119,7 +119,7 @@ impl OrderedChannels {
             }
         };
         let then = then.into_iter();
-        let then = then.flat_map(move |it| it.iter_from(Bound::Unbounded, walk.kind));
+        let then = then.flat_map(move |channels| channels.iter_from(Bound::Unbounded, walk.kind));
         let then = then.take_while(move |(rank, _)| end.is_none_or(|end| *rank < end));
         let first = first.iter_from(from, walk.kind);
         let first = first.map(|(rank, item)| ((false, rank), item));

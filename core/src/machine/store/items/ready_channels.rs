@@ -108,8 +108,12 @@ impl ReadyChannels {
             false => [list(Pair(hash)), list(Wide), None],
         };
         let choices = required.iter().copied().filter_map(pair_hash).map(lists_of);
-        let rarest =
-            choices.min_by_key(|all| all.iter().flatten().map(|it| it.len()).sum::<usize>());
+        let rarest = choices.min_by_key(|all| {
+            all.iter()
+                .flatten()
+                .map(|channels| channels.len())
+                .sum::<usize>()
+        });
         let lists = rarest.unwrap_or([Some(&self.all), None, None]);
         lists.into_iter().flatten()
     }

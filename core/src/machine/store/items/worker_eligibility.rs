@@ -50,7 +50,10 @@ impl WorkerVerdicts {
 
     /// Whether a kind accepts the channel. `None` if that is unknown.
     pub(crate) fn for_kind(&self, kind: WorkerKindId) -> Option<bool> {
-        let (_, accepting) = self.0.as_deref().filter(|it| it.0 >= kind.number)?;
+        let (_, accepting) = self
+            .0
+            .as_deref()
+            .filter(|verdicts| verdicts.0 >= kind.number)?;
         let word = accepting.get(kind.bit / WORD_BITS)?;
         Some(word >> (kind.bit % WORD_BITS) & 1 == 1)
     }
@@ -62,8 +65,8 @@ impl WorkerVerdicts {
 
     /// The summary of both.
     pub(super) fn merge(self, other: &Self) -> Self {
-        let ((own_newest, mut accepting), (newest, others)) =
-            (self.to_numbers(), other.to_numbers());
+        let (own_newest, mut accepting) = self.to_numbers();
+        let (newest, others) = other.to_numbers();
         let words = accepting.iter_mut().zip(others);
         words.for_each(|(word, other)| *word |= other);
         let both = (own_newest.min(newest), accepting);
@@ -127,10 +130,12 @@ impl Items {
     /// The kinds of a channel's queue that have no verdict on it.
     pub(crate) fn kinds_without_verdict<'a>(
         &'a self,
-        (zone, channel): (ZoneId, &Key),
+        zone: ZoneId,
+        channel: &Key,
         verdicts: &WorkerVerdicts,
     ) -> impl Iterator<Item = &'a WorkerKind> + use<'a> {
-        let (queue, (newest, _)) = (hash64(channel.queue().as_bytes()), verdicts.to_numbers());
+        let queue = hash64(channel.queue().as_bytes());
+        let (newest, _) = verdicts.to_numbers();
         let all = self.worker_kinds_in(zone).iter().rev();
         all.take_while(move |kind| kind.id.number > newest)
             .filter(move |kind| kind.hashes.1 == queue)
@@ -139,12 +144,13 @@ impl Items {
     /// The verdicts on a channel, completed by those that are missing.
     pub(crate) fn completed_verdicts(
         &self,
-        (zone, channel): (ZoneId, &Key),
+        zone: ZoneId,
+        channel: &Key,
         known: &WorkerVerdicts,
         accepts: impl Fn(&WorkerRequest) -> bool,
     ) -> WorkerVerdicts {
         let (_, mut accepting) = known.to_numbers();
-        for kind in self.kinds_without_verdict((zone, channel), known) {
+        for kind in self.kinds_without_verdict(zone, channel, known) {
             if let Some(word) = accepting.get_mut(kind.id.bit / WORD_BITS) {
                 let shift = kind.id.bit % WORD_BITS;
                 *word = *word & !(1 << shift) | u64::from(accepts(&kind.request)) << shift;

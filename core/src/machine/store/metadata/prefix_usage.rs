@@ -21,12 +21,15 @@ fn prefix_of(key: &[u8]) -> Prefix {
     let head = || {
         name.iter()
             .take(PREFIX_BYTES_MAX)
-            .take_while(|it| **it != 0)
+            .take_while(|byte| **byte != 0)
     };
-    let len = match (path, head().position(|it| *it == b'/')) {
+    let len = match (path, head().position(|byte| *byte == b'/')) {
         (None, _) => head().count(),
         (Some(_), Some(slash)) => slash + 1,
-        (Some(_), None) => head().take_while(|it| !it.is_ascii_digit()).count().max(1),
+        (Some(_), None) => head()
+            .take_while(|byte| !byte.is_ascii_digit())
+            .count()
+            .max(1),
     };
     key.iter()
         .take(key.len() - name.len() + len)
@@ -47,8 +50,10 @@ impl PrefixUsage {
     }
 
     pub(crate) fn is_visible(&self, visible: &PermittedLocks<'_>) -> bool {
-        let lock = self.path().and_then(|it| Key::from_path(&(it + "0")).ok());
-        visible.contains_all() || lock.is_some_and(|it| visible.contains(it.as_bytes()))
+        let lock = self
+            .path()
+            .and_then(|path| Key::from_path(&(path + "0")).ok());
+        visible.contains_all() || lock.is_some_and(|key| visible.contains(key.as_bytes()))
     }
 }
 

@@ -17,8 +17,14 @@ pub(super) struct LimitWaiters {
 }
 
 impl LimitWaiters {
-    pub(super) fn insert(&mut self, limit: (ZoneId, u64), turn: QueueKey, at: Ref<QueueEntry>) {
-        let position = (limit, turn, at.raw());
+    pub(super) fn insert(
+        &mut self,
+        zone: ZoneId,
+        limit_id: u64,
+        turn: QueueKey,
+        at: Ref<QueueEntry>,
+    ) {
+        let position = ((zone, limit_id), turn, at.raw());
         self.ordered.insert(position);
         self.by_entry.insert(at.raw(), position);
     }
@@ -33,13 +39,14 @@ impl LimitWaiters {
     /// The first claim at a limit after this turn.
     pub(super) fn first_after(
         &self,
-        limit: (ZoneId, u64),
+        zone: ZoneId,
+        limit_id: u64,
         after: QueueKey,
     ) -> Option<(QueueKey, Ref<QueueEntry>)> {
         let mut later = self
             .ordered
-            .range((Excluded((limit, after, u32::MAX)), Unbounded));
-        let (_, turn, slot) = later.next().filter(|(of, ..)| *of == limit)?;
+            .range((Excluded(((zone, limit_id), after, u32::MAX)), Unbounded));
+        let (_, turn, slot) = later.next().filter(|(of, ..)| *of == (zone, limit_id))?;
         Some((*turn, Ref::from_raw(*slot)?))
     }
 

@@ -40,7 +40,8 @@ impl Machine {
         let Some(last) = self.shared.history().next_back() else {
             return;
         };
-        let (summary, by) = (last.change.summary(), last.by.clone());
+        let summary = last.change.summary();
+        let by = last.by.clone();
         let names = [user, by.as_bytes()];
         self.record_change(ZoneId::default(), HistoryEvent::Configured, names, &summary);
     }

@@ -51,7 +51,7 @@ impl Machine {
         }
         self.with_history_recorder(|machine, recorder| {
             machine.visit_taint_closures(new.zone, &new.key, |record| {
-                let reason = &filter_pairs(record.reason, |it| !it.is_in_key(&new.taints));
+                let reason = &filter_pairs(record.reason, |pair| !pair.is_in_key(&new.taints));
                 if !reason.is_empty() {
                     recorder.push(new.zone, machine, || {
                         Some(HistoryRecord { reason, ..record })
@@ -73,7 +73,8 @@ impl Machine {
         };
         let older = data.taints_without_origin();
         let origins = data.taint_origins.iter();
-        let records = origins.filter_map(|it| self.closure_by_taints(key, &it.taints, Some(it)));
+        let records =
+            origins.filter_map(|origin| self.closure_by_taints(key, &origin.taints, Some(origin)));
         let of_older = self.closure_by_taints(key, &older, None);
         records
             .chain(of_older.filter(|_| !older.is_empty()))
@@ -82,7 +83,9 @@ impl Machine {
 
     /// The keys of the prefixes that have taints.
     pub(crate) fn tainted_prefix_keys(&self, zone: ZoneId) -> impl Iterator<Item = &[u8]> {
-        self.metadata.tainted_prefixes_in(zone).map(|it| &*it.key)
+        self.metadata
+            .tainted_prefixes_in(zone)
+            .map(|metadata| &*metadata.key)
     }
 
     fn closure_by_taints<'a>(
@@ -94,11 +97,13 @@ impl Machine {
         let event = HistoryEvent::Closed(RecordedClosure {
             kind: ClosureKind::Taint,
             fence: Fence::default(),
-            began: origin.map_or(Some(TimeOfDay::ZERO), |it| self.start_time_of_day(it.since))?,
+            began: origin.map_or(Some(TimeOfDay::ZERO), |origin| {
+                self.start_time_of_day(origin.since)
+            })?,
         });
         Some(HistoryRecord {
             lock,
-            user: origin.map_or(&[], |it| &it.user),
+            user: origin.map_or(&[], |origin| &origin.user),
             reason: taints,
             ..self.new_history_record(event)?
         })

@@ -39,8 +39,9 @@ impl Explanation {
 
     /// Adds the operator who caused the event, if one is known.
     pub(in crate::machine) fn by_operator(mut self, operator: Option<&OperatorCause>) -> Self {
-        self.cause = operator.map(|it| it.cause.clone());
-        self.details.is_operator_unverified = operator.is_some_and(|it| !it.is_authenticated);
+        self.cause = operator.map(|operator| operator.cause.clone());
+        self.details.is_operator_unverified =
+            operator.is_some_and(|operator| !operator.is_authenticated);
         self
     }
 
@@ -145,7 +146,7 @@ impl Machine {
         session: Option<Ref<Session>>,
     ) -> Option<&OperatorCause> {
         let kill = self.sessions.at(session?).kill.as_ref();
-        kill.map(|it| &it.operator)
+        kill.map(|kill| &kill.operator)
     }
 
     /// The attempt that a grant is, if it has an item.

@@ -38,12 +38,12 @@ impl Machine {
             let worker = machine.grants.at(worker);
             let has_reason = kind == ItemEventKind::Failed && machine.records_outcomes();
             let failure = item.failure.as_deref().filter(|_| has_reason);
-            let cause = failure.map(|it| FailureReport::from(it).release_cause());
+            let cause = failure.map(|failure| FailureReport::from(failure).release_cause());
             let record = || {
                 Some(HistoryRecord {
                     holder: machine.holder_name(worker),
                     user: machine.user_name(worker.user),
-                    reason: cause.as_ref().map_or(&[], |it| it.reason.as_bytes()),
+                    reason: cause.as_ref().map_or(&[], |cause| cause.reason.as_bytes()),
                     ..machine.item_record(item, kind)?
                 })
             };

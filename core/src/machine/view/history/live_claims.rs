@@ -39,7 +39,7 @@ impl Ticket {
     /// See [`HistoryRecord::pool`].
     pub(in crate::machine) fn recorded_pool(&self) -> &[u8] {
         self.pool_class()
-            .map_or(&[], |it| it.pool.labels.as_str().as_bytes())
+            .map_or(&[], |class| class.pool.labels.as_str().as_bytes())
     }
 }
 
@@ -54,7 +54,7 @@ impl Machine {
         let found = self.locks.find(zone, key).into_iter();
         found.flat_map(move |at| {
             let lock = self.locks.at(at);
-            let holders = self.grants.holders_after((at, lock), last);
+            let holders = self.grants.holders_after(at, lock, last);
             holders.map(move |(grant, hold)| LiveHold {
                 fence: grant.fence,
                 mode: self.locks.mode_of(lock, hold.packed_mode),

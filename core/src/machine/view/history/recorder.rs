@@ -78,8 +78,8 @@ impl HistoryRecorder {
     }
 
     /// Takes the records, and continues after this entry.
-    fn restart_after(&mut self, entry: (Slot, ClusterTime)) -> BTreeMap<ZoneId, Vec<u8>> {
-        (self.after, self.bytes, self.has_skipped) = (entry, 0, false);
+    fn restart_after(&mut self, slot: Slot, stamp: ClusterTime) -> BTreeMap<ZoneId, Vec<u8>> {
+        (self.after, self.bytes, self.has_skipped) = ((slot, stamp), 0, false);
         core::mem::take(&mut self.records)
     }
 }
@@ -97,7 +97,7 @@ impl Machine {
     /// A batch has all events of its entries, so none may include an entry with a skipped one.
     pub(in crate::machine) fn end_history_entry(&mut self) {
         if self.history.has_skipped {
-            self.history.restart_after((self.applied, self.stamp));
+            self.history.restart_after(self.applied, self.stamp);
         }
     }
 
@@ -113,7 +113,8 @@ impl Machine {
     /// Takes the records since the last batch. `None` if there is nothing new to tell, or if the
     /// cluster's level has no history.
     pub(crate) fn take_history_batch(&mut self) -> Option<HistoryBatch> {
-        let (retention, (slot, stamp)) = (self.shared.retention(), self.history.after);
+        let retention = self.shared.retention();
+        let (slot, stamp) = self.history.after;
         let is_new = slot < self.applied || self.history.retention != Some(retention);
         if !self.history.is_enabled || !is_new || self.level < Level::SENDER_TIME {
             return None;
@@ -133,7 +134,7 @@ impl Machine {
                 after: LogPoint { slot, time },
                 through,
             },
-            records: self.history.restart_after((self.applied, self.stamp)),
+            records: self.history.restart_after(self.applied, self.stamp),
             retention,
         })
     }

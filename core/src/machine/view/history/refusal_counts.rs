@@ -57,7 +57,7 @@ impl RefusalRow {
     /// Adds one refusal, with as many of its texts as there is room for.
     fn add_to(mut self, rows: &mut Vec<Self>) {
         loop {
-            if let Some(known) = rows.iter_mut().find(|it| it.is_like(&self)) {
+            if let Some(known) = rows.iter_mut().find(|row| row.is_like(&self)) {
                 known.counts.count += 1;
                 known.counts.last = self.counts.last;
                 return;
@@ -105,7 +105,7 @@ impl Machine {
             );
         } else if let Refusal::Tainted { taints } = refusal
             && let Some(part) = (claim.parts.iter())
-                .find(|it| self.is_part_tainted(command.zone, it, &claim.tolerates))
+                .find(|part| self.is_part_tainted(command.zone, part, &claim.tolerates))
         {
             self.count_refusal(command, RefusalKind::Tainted, &part.key, holder(), taints);
         }
@@ -156,10 +156,13 @@ impl Machine {
     }
 
     fn record_refusals_of_other_minute(&mut self, zone: ZoneId, now: TimeOfDay) {
-        let first = self.zones.get(&zone).and_then(|it| it.refusals.first());
-        if first
-            .is_none_or(|it| it.counts.first.as_millis() / MINUTE_MS == now.as_millis() / MINUTE_MS)
-        {
+        let first = self
+            .zones
+            .get(&zone)
+            .and_then(|state| state.refusals.first());
+        if first.is_none_or(|row| {
+            row.counts.first.as_millis() / MINUTE_MS == now.as_millis() / MINUTE_MS
+        }) {
             return;
         }
         self.with_history_recorder(|machine, recorder| {
@@ -167,7 +170,9 @@ impl Machine {
                 recorder.push(zone, machine, || Some(record));
             }
         });
-        self.zones.entry(zone).and_modify(|it| it.refusals.clear());
+        self.zones
+            .entry(zone)
+            .and_modify(|state| state.refusals.clear());
     }
 
     /// The rows of a zone as records of the next entry, unless the history is off.
@@ -178,7 +183,7 @@ impl Machine {
         let state = (self.zones.get(&zone)).filter(|_| self.shared.retention().keeps_history());
         state
             .into_iter()
-            .flat_map(|it| &it.refusals)
+            .flat_map(|state| &state.refusals)
             .filter_map(|row| {
                 Some(HistoryRecord {
                     lock: &row.lock,

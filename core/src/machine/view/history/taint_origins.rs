@@ -45,16 +45,16 @@ impl LockMetadata {
     ) -> Box<[TaintOrigin]> {
         let mut origins = self.taint_origins.to_vec();
         origins.retain_mut(|origin| {
-            origin.taints = filter_pairs(&origin.taints, |it| it.is_in_key(taints));
+            origin.taints = filter_pairs(&origin.taints, |pair| pair.is_in_key(taints));
             !origin.taints.is_empty()
         });
-        let added = filter_pairs(taints, |it| !it.is_in_key(&self.taints));
+        let added = filter_pairs(taints, |pair| !pair.is_in_key(&self.taints));
         if added.is_empty() {
             return origins.into();
         }
         if let Some(last) = origins.get_mut(TAINT_ORIGINS_MAX - 1) {
-            last.taints = filter_pairs(taints, |it| {
-                it.is_in_key(&added) || it.is_in_key(&last.taints)
+            last.taints = filter_pairs(taints, |pair| {
+                pair.is_in_key(&added) || pair.is_in_key(&last.taints)
             });
             last.user = Box::default();
         } else {
@@ -71,7 +71,7 @@ impl LockMetadata {
     pub(super) fn taints_without_origin(&self) -> Box<[u8]> {
         let origins = &self.taint_origins;
         filter_pairs(&self.taints, |pair| {
-            !origins.iter().any(|it| pair.is_in_key(&it.taints))
+            !origins.iter().any(|origin| pair.is_in_key(&origin.taints))
         })
     }
 }

@@ -117,7 +117,8 @@ impl WallClock {
     fn remove_smallest_step(&mut self) {
         let older = self.steps.split_last().map_or(&[][..], |(_, older)| older);
         let pairs = older.iter().zip(older.iter().enumerate().skip(1));
-        let smallest = pairs.min_by_key(|(before, (_, it))| before.origin.distance_to(it.origin));
+        let smallest =
+            pairs.min_by_key(|(before, (_, step))| before.origin.distance_to(step.origin));
         if let Some((_, (index, _))) = smallest {
             self.steps.remove(index);
         }
@@ -133,7 +134,8 @@ impl Machine {
     /// The time of day at which a claim began. If the clock was set back since then, to before that
     /// time, the claim keeps its age.
     pub(super) fn start_time_of_day(&self, since: ClusterTime) -> Option<TimeOfDay> {
-        let (now, began) = (self.time_of_day(self.stamp)?, self.time_of_day(since)?);
+        let now = self.time_of_day(self.stamp)?;
+        let began = self.time_of_day(since)?;
         Some(match now < began {
             true => now.minus(self.stamp.since(since)),
             false => began,

@@ -49,20 +49,22 @@ impl EventSearch {
     pub(crate) fn resume(
         &mut self,
         machine: &Machine,
-        (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
+        is_meant: &impl Fn(&[u8]) -> bool,
+        passes: usize,
         budget: &mut ReadBudget,
     ) -> Poll<DetailedEventPage> {
         let none = ZoneEventLog::default();
         let history = machine.zone_event_log(self.zone);
         let forgotten = history.map_or(machine.event_logs.since, ZoneEventLog::last_evicted_event);
-        let (history, end) = (history.unwrap_or(&none), self.end);
+        let history = history.unwrap_or(&none);
+        let end = self.end;
         let Some(after) = self.after else {
             let earlier = match self.visited {
                 Some(visited) => history.headers.partition_point(|head| head.id < visited),
                 None => history.headers.partition_point(|head| head.id <= end),
             };
             let heads = history.headers.range(..earlier).rev();
-            let is_full = ready!(self.collect_events((history, heads), (is_meant, passes), budget));
+            let is_full = ready!(self.collect_events(history, heads, is_meant, passes, budget));
             self.found.reverse();
             self.claimants.reverse();
             // A client that asked for this many knows that there may be earlier ones.
@@ -75,7 +77,7 @@ impl EventSearch {
         let goes_on = has_gap && !self.found.is_empty() || {
             self.is_truncated |= has_gap;
             let heads = history.events_after(from).take_while(|head| head.id <= end);
-            ready!(self.collect_events((history, heads), (is_meant, passes), budget))
+            ready!(self.collect_events(history, heads, is_meant, passes, budget))
         };
         let last = self.found.last().map(|event| event.moment);
         let upto = last.filter(|_| goes_on).unwrap_or(end).max(after);
@@ -85,8 +87,10 @@ impl EventSearch {
     /// Adds the events that fit in one answer, at least one. Returns whether more follow.
     fn collect_events<'a>(
         &mut self,
-        (history, heads): (&ZoneEventLog, impl Iterator<Item = &'a EventHeader>),
-        (is_meant, passes): (&impl Fn(&[u8]) -> bool, usize),
+        history: &ZoneEventLog,
+        heads: impl Iterator<Item = &'a EventHeader>,
+        is_meant: &impl Fn(&[u8]) -> bool,
+        passes: usize,
         budget: &mut ReadBudget,
     ) -> Poll<bool> {
         for head in heads {
@@ -129,7 +133,7 @@ impl Machine {
         is_meant: impl Fn(&[u8]) -> bool,
     ) -> EventPage {
         let mut search = EventSearch::new(self, zone, after, limit);
-        ReadBudget::run_to_completion(|budget| search.resume(self, (&is_meant, 1), budget))
+        ReadBudget::run_to_completion(|budget| search.resume(self, &is_meant, 1, budget))
             .into_page()
     }
 }

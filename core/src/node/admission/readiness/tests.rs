@@ -38,10 +38,10 @@ fn receive_report(
     peers: &mut PeerReports,
     ms: u64,
     peer: u64,
-    mark: ConfigVersion,
+    config_version: ConfigVersion,
     shared: &SharedConfig,
 ) {
-    peers.on_ping(at(ms), NodeId::new(peer), mark, shared);
+    peers.on_ping(at(ms), NodeId::new(peer), config_version, shared);
 }
 
 #[test]

@@ -24,8 +24,7 @@ fn at(ms: u64) -> HostTime {
 }
 
 fn receive_digest(digests: &mut StateDigests, ms: u64, node: u64, word: StateDigest) {
-    let from = (NodeId::new(node), Boot::new(1));
-    digests.on_peer_digest(at(ms), from, word);
+    digests.on_peer_digest(at(ms), NodeId::new(node), Boot::new(1), word);
 }
 
 #[test]
@@ -70,7 +69,7 @@ fn a_lagging_peer_is_waited_for() {
 fn a_restarted_peer_is_compared_afresh() {
     let mut digests = server();
     receive_digest(&mut digests, 0, 2, digest(50, OTHER));
-    digests.on_peer_digest(at(1), (NodeId::new(2), Boot::new(2)), digest(50, ME));
+    digests.on_peer_digest(at(1), NodeId::new(2), Boot::new(2), digest(50, ME));
     assert_eq!(digests.wake_at(), None);
     receive_digest(&mut digests, 2, 2, digest(51, OTHER));
     assert_eq!(digests.wake_at(), None, "a late word of its earlier start");

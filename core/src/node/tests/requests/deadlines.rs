@@ -7,7 +7,8 @@ use crate::base::limits::DEDUPE_MS;
 fn submit_with_timing(
     world: &mut World,
     node: u64,
-    (client, body): (RetryIdentity, ClientRequest),
+    client: RetryIdentity,
+    body: ClientRequest,
     timing: RequestTiming,
 ) -> Tag {
     let (tag, mut input) = world.request(client, body);
@@ -37,8 +38,8 @@ fn index_for_retry(world: &World, tag: Tag) -> Slot {
     }
 }
 
-fn push() -> (RetryIdentity, ClientRequest) {
-    let request = ClientRequest::Push {
+fn push() -> ClientRequest {
+    ClientRequest::Push {
         channel: Key::channel("mails", None).unwrap(),
         data: Bytes::new(),
         replace: false,
@@ -46,8 +47,7 @@ fn push() -> (RetryIdentity, ClientRequest) {
         priority: 0,
         attempts: 1,
         retries_last: false,
-    };
-    (key(1), request)
+    }
 }
 
 /// Lets time pass, and then writes an entry.
@@ -61,11 +61,11 @@ fn advance_and_write_entry(world: &mut World, time: Duration) {
 fn a_copy_that_arrives_after_its_key_is_forgotten_is_not_executed() {
     let mut world = cluster();
     let sent = after(applied(&world));
-    let first = submit_with_timing(&mut world, 2, push(), sent);
+    let first = submit_with_timing(&mut world, 2, key(1), push(), sent);
     assert!(matches!(world.answer(first), Answer::Pushed { .. }));
     world.run(Duration::from_millis(DEDUPE_MS) * 2);
     for node in 1..=3 {
-        let copy = submit_with_timing(&mut world, node, push(), sent);
+        let copy = submit_with_timing(&mut world, node, key(1), push(), sent);
         index_for_retry(&world, copy);
     }
 }
@@ -86,7 +86,7 @@ fn every_change_that_could_do_harm_is_refused_when_it_is_late() {
     };
     for request in samples("a") {
         if !request.is_read() && !is_exempt(&request) {
-            let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, request), after(old));
+            let tag = submit_with_timing(&mut world, 2, RetryIdentity::None, request, after(old));
             assert_eq!(index_for_retry(&world, tag), before);
         }
     }
@@ -104,7 +104,7 @@ fn every_change_that_waited_too_long_at_its_server_is_refused() {
         .into_iter()
         .filter(|request| !request.is_read())
     {
-        let tag = submit_with_timing(&mut world, 2, (RetryIdentity::None, request), timing);
+        let tag = submit_with_timing(&mut world, 2, RetryIdentity::None, request, timing);
         assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Stalled)));
     }
 }
@@ -118,7 +118,7 @@ fn the_time_at_a_server_counts_from_the_arrival() {
     };
     world.run(REQUEST_TIMEOUT - MS * 1_000);
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
-    let tag = submit_with_timing(&mut world, 2, push(), timing);
+    let tag = submit_with_timing(&mut world, 2, key(1), push(), timing);
     world.run(MS * 1_000);
     assert_eq!(world.reply(tag), Some(&Reply::Failed(Failure::Unknown)));
 }
@@ -130,9 +130,9 @@ fn the_index_of_a_refusal_is_in_time_however_long_the_cluster_was_idle() {
         let mut world = cluster();
         let old = applied(&world);
         world.run(Duration::from_secs(idle));
-        let first = submit_with_timing(&mut world, 2, push(), after(old));
+        let first = submit_with_timing(&mut world, 2, key(1), push(), after(old));
         let index = index_for_retry(&world, first);
-        let retry = submit_with_timing(&mut world, 3, push(), after(index));
+        let retry = submit_with_timing(&mut world, 3, key(1), push(), after(index));
         assert!(matches!(world.answer(retry), Answer::Pushed { .. }));
     }
 }
@@ -143,7 +143,7 @@ fn the_log_refuses_a_request_that_became_late_behind_its_server() {
     let sent = after(applied(&world));
     advance_and_write_entry(&mut world, REQUEST_TIMEOUT - MS * 1_500);
     world.is_lost = |_, message| matches!(message, Message::Forward { .. });
-    let tag = submit_with_timing(&mut world, 2, push(), sent);
+    let tag = submit_with_timing(&mut world, 2, key(1), push(), sent);
     world.run(MS * 2_000);
     world.is_lost = |_, _| false;
     world.run(MS * 6_000);
@@ -164,7 +164,7 @@ fn a_renewal_that_reaches_its_server_late_does_not_shorten_the_lease() {
                 ..RequestTiming::default()
             };
             let request = ClientRequest::Renew { proof, ttl_ms };
-            submit_with_timing(&mut world, 3, (RetryIdentity::None, request), timing);
+            submit_with_timing(&mut world, 3, RetryIdentity::None, request, timing);
             view(&mut world, 1, "a").holders[0].remaining_ms.unwrap()
         };
         assert!(renew(60_000, None) > 59_000);

@@ -23,7 +23,12 @@ fn is_held(world: &mut World, name: &str) -> bool {
 
 /// Requests two locks at servers 2 and 3, and disconnects before the answers. One lock is free, and
 /// the other one is released meanwhile. Messages on the `late` link arrive only afterwards.
-fn claim_and_disconnect(world: &mut World, clients: [RetryIdentity; 2], late: (u64, u64)) {
+fn claim_and_disconnect(
+    world: &mut World,
+    clients: [RetryIdentity; 2],
+    cut_from: u64,
+    cut_to: u64,
+) {
     world.cut.push((1, 2)); // the answer will be late
     let at_once = world.submit(2, clients[0], static_claim("a", 0));
     world.step(2, caller_gone(at_once));
@@ -31,7 +36,7 @@ fn claim_and_disconnect(world: &mut World, clients: [RetryIdentity; 2], late: (u
     let held = world.submit(1, RetryIdentity::None, acquire("b", 0));
     let waits = world.submit(3, clients[1], static_claim("b", 60_000));
     world.run(MS * 500);
-    world.cut.push(late);
+    world.cut.push((cut_from, cut_to));
     let proof = proof(&grant(world, held));
     world.submit(2, RetryIdentity::None, ClientRequest::release(proof));
     world.run(MS * 5);
@@ -47,7 +52,7 @@ fn a_static_lock_of_a_client_with_a_key_that_vanished_is_free_after_a_while() {
     let mut world = cluster();
     // The messages of server 3 are late: first that the caller is connected, and then that it
     // disconnected.
-    claim_and_disconnect(&mut world, [key(1), key(2)], (3, 1));
+    claim_and_disconnect(&mut world, [key(1), key(2)], 3, 1);
     for name in ["a", "b"] {
         assert!(is_held(&mut world, name), "{name}");
     }
@@ -100,7 +105,7 @@ fn static_locks_of_a_session_whose_client_vanished_live_with_the_session() {
     let session = open(&mut world, 60_000);
     // Server 3 learns of the grant after the client has disconnected.
     let clients = [1, 2].map(|seq| numbered(session, seq));
-    claim_and_disconnect(&mut world, clients, (1, 3));
+    claim_and_disconnect(&mut world, clients, 1, 3);
     let has = session_contents(&mut world, session).grants;
     assert_eq!(has.len(), 2, "{has:?}");
     world.run(MS * 50_000);
@@ -163,7 +168,7 @@ fn a_static_lock_that_a_session_asks_for_again_outlives_the_session() {
     let mut world = cluster();
     let session = open(&mut world, 10_000);
     let clients = [1, 2].map(|seq| numbered(session, seq));
-    claim_and_disconnect(&mut world, clients, (1, 3));
+    claim_and_disconnect(&mut world, clients, 1, 3);
     for (name, seq) in [("a", 1), ("b", 2)] {
         let again = world.submit(1, numbered(session, seq), static_claim(name, 0));
         world.run(MS * 50);

@@ -150,7 +150,7 @@ fn a_server_that_was_cut_off_ends_no_session_without_the_right() {
         if is_removed {
             configure(&mut world, Change::RemoveUser("olga".into()));
         } else {
-            claim_in_session(&mut world, "", (session, 2), "secret/x");
+            claim_in_session(&mut world, "", session, 2, "secret/x");
         }
         heal(&mut world);
         assert!(world.reply(tag).is_some(), "{is_removed}");

@@ -64,7 +64,7 @@ fn the_advised_right_is_valid_and_covers_all_that_the_request_takes() {
 fn a_name_that_no_zone_can_have_is_in_no_refusal() {
     let request = ClientRequest::Elsewhere {
         zone: "x\nusers changed".into(),
-        ask: Box::new(acquire("deploy/prod", 0)),
+        body: Box::new(acquire("deploy/prod", 0)),
     };
     let reply = request_as(&mut world(), "lock", request);
     assert_eq!(reply, Reply::Failed(Failure::NoSuchZone));

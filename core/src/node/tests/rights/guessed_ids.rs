@@ -194,7 +194,7 @@ fn a_claim_that_is_explained_is_as_unknown_as_one_that_never_was() {
             &mut world,
             "lock",
             ClientRequest::Explain {
-                ask: request,
+                body: request,
                 is_stale,
             },
         ) {
@@ -247,7 +247,7 @@ pub(super) fn session_with(world: &mut World, user: &str, lock: &str) -> Session
     else {
         panic!("{opened:?}");
     };
-    let held = claim_in_session(world, user, (session, 1), lock);
+    let held = claim_in_session(world, user, session, 1, lock);
     assert!(matches!(held, Answer::Granted(_)), "{held:?}");
     session
 }
@@ -256,7 +256,8 @@ pub(super) fn session_with(world: &mut World, user: &str, lock: &str) -> Session
 pub(super) fn claim_in_session(
     world: &mut World,
     user: &str,
-    (id, seq): (SessionId, u64),
+    id: SessionId,
+    seq: u64,
     lock: &str,
 ) -> Answer {
     let (seq, done_through) = (RequestSeq::new(seq), RequestSeq::default());
@@ -286,9 +287,9 @@ fn a_deadlock_names_no_holders_of_hidden_locks() {
         let own = session_with(&mut world, user, "deploy/a");
         let near = session_with(&mut world, "", "deploy/b");
         let far = session_with(&mut world, "", "secret/x");
-        claim_in_session(&mut world, "", (near, 2), "secret/x");
-        claim_in_session(&mut world, "", (far, 2), "deploy/a");
-        let refused = claim_in_session(&mut world, user, (own, 2), "deploy/b");
+        claim_in_session(&mut world, "", near, 2, "secret/x");
+        claim_in_session(&mut world, "", far, 2, "deploy/a");
+        let refused = claim_in_session(&mut world, user, own, 2, "deploy/b");
         let Answer::Refused(Refusal::Deadlock { by }) = refused else {
             panic!("{refused:?}");
         };

@@ -61,7 +61,7 @@ fn cases() -> Vec<Case> {
             at_leader: request.clone(),
             at_follower: ClientRequest::Elsewhere {
                 zone: "prod".into(),
-                ask: Box::new(request.clone()),
+                body: Box::new(request.clone()),
             },
         }));
     }
@@ -214,7 +214,7 @@ fn a_server_catches_up_before_it_reduces_a_conversion_or_a_dry_run_to_its_level(
         ClientRequest::Convert(convert)
     };
     let dry_run = |is_stale| ClientRequest::Explain {
-        ask: Box::new(conversion(WAIT_MS_MAX)),
+        body: Box::new(conversion(WAIT_MS_MAX)),
         is_stale,
     };
     let requests = [

@@ -254,7 +254,7 @@ fn a_session_keeps_what_it_holds_when_it_may_not_have_what_it_waits_for() {
     let held = granted(&mut world, "", acquire(LOCK, 0));
     let waits = session_with(&mut world, "ci", "jobs/1");
     let holds = session_with(&mut world, "ci", "deploy/1");
-    let queued = claim_in_session(&mut world, "ci", (waits, 2), LOCK);
+    let queued = claim_in_session(&mut world, "ci", waits, 2, LOCK);
     assert!(matches!(queued, Answer::Queued { .. }), "{queued:?}");
     configure(&mut world, Change::Disallow(rule("ci")));
     let keep =

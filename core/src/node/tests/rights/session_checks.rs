@@ -164,7 +164,7 @@ fn a_large_session_is_not_killed_with_a_lock_that_it_got_after_the_check() {
         &mut world,
         "force",
         ClientRequest::Explain {
-            ask: request,
+            body: request,
             is_stale,
         },
     );

@@ -48,17 +48,12 @@ fn server(number: u64, frames: FrameSizes) -> Replica {
         round: Round::new(1),
         node: NodeId::new(3),
     };
-    start(number, frames, (Boot::new(1), HostTime::ZERO), ballot)
+    start(number, frames, Boot::new(1), HostTime::ZERO, ballot)
 }
 
 /// A server that accepted all open slots under a ballot of server 3, and then promised another
 /// ballot.
-fn start(
-    number: u64,
-    frames: FrameSizes,
-    (boot, now): (Boot, HostTime),
-    promised: Ballot,
-) -> Replica {
+fn start(number: u64, frames: FrameSizes, boot: Boot, now: HostTime, promised: Ballot) -> Replica {
     let member = |number| Member {
         node: NodeId::new(number),
         ..Member::default()
@@ -365,9 +360,14 @@ fn a_voter_may_restart_between_two_parts() {
     let candidate = candidate_of(&world.servers);
     let voter = 1 - candidate;
     let promised = world.servers[voter].promised();
-    let boot = (Boot::new(2), world.host_time());
     world.boots[voter] = 2;
-    world.servers[voter] = start(voter as u64 + 1, EACH_ALONE, boot, promised);
+    world.servers[voter] = start(
+        voter as u64 + 1,
+        EACH_ALONE,
+        Boot::new(2),
+        world.host_time(),
+        promised,
+    );
     world.on_the_way.clear();
     world.run_until_elected();
     assert!(world.servers[candidate].is_leader());

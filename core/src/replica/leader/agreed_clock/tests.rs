@@ -21,7 +21,7 @@ fn clock() -> AgreedClock {
 
 /// All voters (server 2 and those after it) answer a ping that was sent at the first of these
 /// times. The answers arrive at the second one.
-fn confirm(clock: &mut AgreedClock, (sent, now): (u64, u64), voters: &[u64]) {
+fn confirm(clock: &mut AgreedClock, sent: u64, now: u64, voters: &[u64]) {
     for (node, ms) in (2..).zip(voters) {
         clock.on_voter_clock(NodeId::new(node), ms * 1_000_000, at(sent), at(now));
     }
@@ -46,16 +46,12 @@ fn without_a_confirmed_round_it_stands_still_after_t_e() {
 fn a_pause_of_the_leader_is_lost_and_not_made_up_for() {
     let mut clock = clock();
     for round in 1..=10 {
-        confirm(
-            &mut clock,
-            (round * 40, round * 40 + 1),
-            &[1000 + round * 40],
-        );
+        confirm(&mut clock, round * 40, round * 40 + 1, &[1000 + round * 40]);
     }
     let before = elapsed_ms(&mut clock, 401);
     assert!(before <= 401);
     // Ten seconds of SIGSTOP. The next round is confirmed after it.
-    confirm(&mut clock, (10_400, 10_401), &[11_400]);
+    confirm(&mut clock, 10_400, 10_401, &[11_400]);
     let after = elapsed_ms(&mut clock, 10_401);
     assert!(
         after - before <= ELECTION_TIMEOUT_MIN.as_millis() + 1,
@@ -69,7 +65,7 @@ fn one_fast_clock_is_outvoted() {
     // The leader's own clock runs at twice real time: when it shows 80 ms, 40 ms have passed.
     for round in 1..=100 {
         let real = round * 40;
-        confirm(&mut clock, (2 * real, 2 * real), &[real, real]);
+        confirm(&mut clock, 2 * real, 2 * real, &[real, real]);
     }
     let agreed = elapsed_ms(&mut clock, 8000);
     assert!(
@@ -84,13 +80,13 @@ fn a_clock_that_was_slow_cannot_make_up_for_it_by_being_fast() {
     // The leader's own clock stands still for ten seconds, and then runs at twice real time.
     for round in 1..=250 {
         let real = round * 40;
-        confirm(&mut clock, (0, 0), &[real, real]);
+        confirm(&mut clock, 0, 0, &[real, real]);
     }
     let before = elapsed_ms(&mut clock, 0);
     for round in 1..=25 {
         let real = round * 40;
         let voters = [10_000 + real, 10_000 + real];
-        confirm(&mut clock, (2 * real, 2 * real), &voters);
+        confirm(&mut clock, 2 * real, 2 * real, &voters);
     }
     let after = elapsed_ms(&mut clock, 2_000);
     assert!(
@@ -107,12 +103,12 @@ fn a_leader_that_was_slow_is_no_licence_to_be_fast() {
     // voter answers.
     for round in 1..=200 {
         let real = round * 40;
-        confirm(&mut clock, (real / 2, real / 2), &[real]);
+        confirm(&mut clock, real / 2, real / 2, &[real]);
     }
     let before = elapsed_ms(&mut clock, 4_000);
     for round in 1..=50 {
         let (own, real) = (4_000 + round * 60, 8_000 + round * 40);
-        confirm(&mut clock, (own, own), &[real]);
+        confirm(&mut clock, own, own, &[real]);
     }
     let after = elapsed_ms(&mut clock, 7_000);
     assert!(
@@ -127,7 +123,7 @@ fn one_voter_that_jumps_ahead_is_outvoted() {
     let mut clock = clock();
     for round in 1..=100 {
         let real = round * 40;
-        confirm(&mut clock, (real, real), &[real, real + 3_600_000]);
+        confirm(&mut clock, real, real, &[real, real + 3_600_000]);
     }
     let agreed = elapsed_ms(&mut clock, 4000);
     assert!((3800..=4000).contains(&agreed), "{agreed}");
@@ -139,7 +135,7 @@ fn one_slow_clock_is_outvoted_though_its_server_answers_first() {
     let mut clock = clock();
     for round in 1..=500 {
         let real = round * 40;
-        confirm(&mut clock, (real, real), &[1_000 + real / 2]);
+        confirm(&mut clock, real, real, &[1_000 + real / 2]);
         clock.on_voter_clock(NodeId::new(3), real * 1_000_000, at(real), at(real + 20));
     }
     let agreed = elapsed_ms(&mut clock, 20_020);
@@ -153,7 +149,7 @@ fn two_slow_clocks_of_five_are_outvoted_and_two_fast_ones() {
         for round in 1..=500 {
             let real = round * 40;
             let odd = real * factor / 2;
-            confirm(&mut clock, (real, real), &[odd, real, odd, real]);
+            confirm(&mut clock, real, real, &[odd, real, odd, real]);
         }
         let agreed = elapsed_ms(&mut clock, 20_000);
         assert!((19_900..=20_000).contains(&agreed), "{agreed}");
@@ -167,11 +163,11 @@ fn a_slow_voter_that_is_left_alone_begins_anew() {
     let mut clock = clock();
     for round in 1..=500 {
         let real = round * 40;
-        confirm(&mut clock, (real, real), &[real / 2, real]);
+        confirm(&mut clock, real, real, &[real / 2, real]);
     }
     for round in 501..=1_000 {
         let real = round * 40;
-        confirm(&mut clock, (real, real), &[real / 2]);
+        confirm(&mut clock, real, real, &[real / 2]);
     }
     let agreed = elapsed_ms(&mut clock, 40_000);
     let expected = 20_000 + 10_000 - VOTER_LAG_MAX.as_millis();
@@ -189,7 +185,7 @@ fn a_leaders_clock_that_jumps_is_ahead_by_t_e_at_most() {
         own += if round % 5 == 0 { 160 } else { 40 };
         let voters = [real, real];
         let answered = if round % 3 == 0 { 2 } else { 1 };
-        confirm(&mut clock, (own, own), &voters[..answered]);
+        confirm(&mut clock, own, own, &voters[..answered]);
         let agreed = elapsed_ms(&mut clock, own);
         let ahead = agreed.saturating_sub(u128::from(real));
         assert!(
@@ -207,7 +203,7 @@ fn it_goes_on_from_what_the_log_has() {
         elapsed_ms(&mut clock, 100) >= 7_200_000,
         "and not two hours later"
     );
-    confirm(&mut clock, (100, 101), &[100]);
+    confirm(&mut clock, 100, 101, &[100]);
     assert!(elapsed_ms(&mut clock, 140) > 7_200_000);
 }
 
@@ -225,7 +221,7 @@ proptest! {
         for (wait, lag, voter, confirms) in steps {
             now += wait;
             if confirms {
-                confirm(&mut clock, (now.saturating_sub(lag), now), &[voter]);
+                confirm(&mut clock, now.saturating_sub(lag), now, &[voter]);
             }
             let value = elapsed_ms(&mut clock, now);
             for (then, before) in &seen {
@@ -241,7 +237,7 @@ proptest! {
         let mut now = 0;
         for delay in delays {
             now += u64::try_from(PING_INTERVAL.as_millis()).unwrap();
-            confirm(&mut clock, (now, now + delay), &[5000 + now + delay / 2, 9000 + now]);
+            confirm(&mut clock, now, now + delay, &[5000 + now + delay / 2, 9000 + now]);
         }
         let behind = u128::from(now) - elapsed_ms(&mut clock, now).min(u128::from(now));
         prop_assert!(behind <= 60, "{behind} ms behind");
@@ -262,7 +258,7 @@ fn jumps_of_the_leaders_clock_do_not_add_up_while_the_timeout_changes() {
     let high = ElectionTimeout::from_ms(5_000).unwrap();
     for afterwards in [high, ElectionTimeout::default()] {
         let mut clock = clock();
-        confirm(&mut clock, (0, 0), &[0, 0]);
+        confirm(&mut clock, 0, 0, &[0, 0]);
         for round in 1..=10 {
             let real = round * 40;
             let own = round * 4_000;
@@ -270,7 +266,7 @@ fn jumps_of_the_leaders_clock_do_not_add_up_while_the_timeout_changes() {
             let agreed = elapsed_ms(&mut clock, own);
             assert!(agreed <= u128::from(real) + 5_000, "{agreed}");
             clock.set_election_timeout(afterwards);
-            confirm(&mut clock, (own, own), &[real, real]);
+            confirm(&mut clock, own, own, &[real, real]);
         }
     }
 }

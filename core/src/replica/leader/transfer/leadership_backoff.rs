@@ -71,7 +71,8 @@ impl LeaderFailures {
             self.last = Some(CurrentLeader { ballot, since: now });
             return;
         };
-        let (before, after) = (last.ballot.node, ballot.node);
+        let before = last.ballot.node;
+        let after = ballot.node;
         let is_good = now.since(last.since) >= STABLE_LEADERSHIP;
         if before == after {
             if is_good && alive {

@@ -43,7 +43,7 @@ fn decided(answer: Answer, token: Option<Token>) -> Reply {
 /// One reply of each kind that is not a refusal, with the request that it answers.
 #[rustfmt::skip]
 fn samples() -> Vec<(&'static str, &'static str, Reply)> {
-    let (slot, stamp) = (Slot::new(99), ClusterTime::from_nanos(1 << 40));
+    let read = |result| Reply::Read(LogPoint { slot: Slot::new(99), stamp: ClusterTime::from_nanos(1 << 40) }, result);
     let (ticket, fence, session) = (TicketId::new(12), Fence::new(17), SESSION);
     let token = Some(Token([5; 32]));
     let late = Grant { life: Lifetime::Session, session: Some(session), remaining_ms: None, replayed: true, parts: LockSet::one(path("deploy/prod"), Mode::Shared), ..grant() };
@@ -79,39 +79,39 @@ fn samples() -> Vec<(&'static str, &'static str, Reply)> {
         ("kept_alive_revoked", "keep_alive", decided(Answer::KeptAlive { session, ttl_ms: 10_000, taken: vec![taken_grant(fence, 0), taken_grant(fence.next(), 8_000)] }, None)),
         ("written", "write", decided(Answer::Written { version: Version::new(4097) }, None)),
         ("passed", "pass", decided(Answer::Passed { gate: fence }, None)),
-        ("lock_gated", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(gated_lock()))),
+        ("lock_gated", "query", read(QueryResult::Lock(gated_lock()))),
         ("forced", "force_unlock", decided(Answer::Forced { fence, holder: Bytes::from_static(b"alice"), remaining_ms: Some(8_000), hard: true }, None)),
         ("revoked", "revoke", decided(Answer::Forced { fence, holder: Bytes::from_static(b"alice"), remaining_ms: Some(8_000), hard: false }, None)),
         ("forced_static", "force_unlock", decided(Answer::Forced { fence, holder: Bytes::new(), remaining_ms: None, hard: true }, None)),
         ("session_closed", "close_session", decided(Answer::SessionClosed { session }, None)),
         ("killed", "kill_session", decided(Answer::Killed { session, identifier: Bytes::from_static(b"host-7"), remaining_ms: 8_000 }, None)),
-        ("lock", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock()))),
-        ("lock_entered", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(reentered_lock()))),
-        ("lock_with_others", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(multi_key_lock()))),
-        ("lock_wanted_back", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(revoked_lock()))),
-        ("lock_urgent", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock_with_priority()))),
-        ("lock_written", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock_with_metadata()))),
-        ("lock_lost", "query", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lost_lock()))),
-        ("locks", "list", Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(Page { locks: vec![free_lock(), lock()], more: true }))),
-        ("no_locks", "list", Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(Page { locks: vec![], more: false }))),
-        ("place", "place", Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(Some(position_view())))),
-        ("explained_get", "explain_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Get(two_keys())))),
-        ("explained_wait", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Wait { position: 3, by: blockers() }))),
-        ("explained_do", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Do { ends: blockers() }))),
-        ("explained_do_no_harm", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Do { ends: vec![] }))),
-        ("explained_fail", "explain", Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(DryRun::Fail(Refusal::Held { by: blockers() })))),
-        ("place_of_nobody", "place_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(None))),
-        ("past", "history", Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(DetailedEventPage::new(event_page(), vec![])))),
-        ("past_of_nothing", "watch", Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(DetailedEventPage::new(EventPage { transitions: vec![], is_cut: false, ..event_page() }, vec![])))),
-        ("belongings", "belongings", Reply::Read(LogPoint { slot, ..LogPoint::default() }, QueryResult::SessionContents(SessionHoldings { contents: Ok(session_contents(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])] }))),
-        ("belongings_none", "belongings", Reply::Read(LogPoint { slot, ..LogPoint::default() }, QueryResult::SessionContents(SessionHoldings { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..session_contents(vec![]) }), tokens: vec![] }))),
-        ("servers", "servers", Reply::Read(LogPoint { slot: slot, ..LogPoint::default() }, QueryResult::Servers(ServerList { nodes, leader: Some(NodeId::new(2)), digest: 0xfeed }))),
-        ("lock_stale", "query_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(lock()))),
-        ("locks_stale", "list_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(Page { locks: vec![lock()], more: true }))),
-        ("verified", "verify_proof", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: held() }))),
-        ("verified_other", "verify", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: Verdict { held: None, ..held() } }))),
-        ("verified_none", "verify", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: Verdict { held: None, highest: None, ..held() } }))),
-        ("verified_stale", "verify_stale", Reply::Read(LogPoint { slot, stamp }, QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: held() }))),
+        ("lock", "query", read(QueryResult::Lock(lock()))),
+        ("lock_entered", "query", read(QueryResult::Lock(reentered_lock()))),
+        ("lock_with_others", "query", read(QueryResult::Lock(multi_key_lock()))),
+        ("lock_wanted_back", "query", read(QueryResult::Lock(revoked_lock()))),
+        ("lock_urgent", "query", read(QueryResult::Lock(lock_with_priority()))),
+        ("lock_written", "query", read(QueryResult::Lock(lock_with_metadata()))),
+        ("lock_lost", "query", read(QueryResult::Lock(lost_lock()))),
+        ("locks", "list", read(QueryResult::Locks(Page { locks: vec![free_lock(), lock()], more: true }))),
+        ("no_locks", "list", read(QueryResult::Locks(Page { locks: vec![], more: false }))),
+        ("place", "place", read(QueryResult::Position(Some(position_view())))),
+        ("explained_get", "explain_stale", read(QueryResult::DryRun(DryRun::Get(two_keys())))),
+        ("explained_wait", "explain", read(QueryResult::DryRun(DryRun::Wait { position: 3, by: blockers() }))),
+        ("explained_do", "explain", read(QueryResult::DryRun(DryRun::Do { ends: blockers() }))),
+        ("explained_do_no_harm", "explain", read(QueryResult::DryRun(DryRun::Do { ends: vec![] }))),
+        ("explained_fail", "explain", read(QueryResult::DryRun(DryRun::Fail(Refusal::Held { by: blockers() })))),
+        ("place_of_nobody", "place_stale", read(QueryResult::Position(None))),
+        ("past", "history", read(QueryResult::Events(DetailedEventPage::new(event_page(), vec![])))),
+        ("past_of_nothing", "watch", read(QueryResult::Events(DetailedEventPage::new(EventPage { transitions: vec![], is_cut: false, ..event_page() }, vec![])))),
+        ("belongings", "belongings", read(QueryResult::SessionContents(SessionHoldings { contents: Ok(session_contents(vec![grant(), again.clone()])), tokens: vec![Token([5; 32]), Token([6; 32])] }))),
+        ("belongings_none", "belongings", read(QueryResult::SessionContents(SessionHoldings { contents: Ok(SessionContents { identifier: Bytes::new(), grace_ms: None, waiting: vec![], ..session_contents(vec![]) }), tokens: vec![] }))),
+        ("servers", "servers", read(QueryResult::Servers(ServerList { nodes, leader: Some(NodeId::new(2)), digest: 0xfeed }))),
+        ("lock_stale", "query_stale", read(QueryResult::Lock(lock()))),
+        ("locks_stale", "list_stale", read(QueryResult::Locks(Page { locks: vec![lock()], more: true }))),
+        ("verified", "verify_proof", read(QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: held() }))),
+        ("verified_other", "verify", read(QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: Verdict { held: None, ..held() } }))),
+        ("verified_none", "verify", read(QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: Verdict { held: None, highest: None, ..held() } }))),
+        ("verified_stale", "verify_stale", read(QueryResult::Verdict(Verification { lock_delay_ms: 0, verdict: held() }))),
     ]
 }
 
@@ -267,11 +267,6 @@ fn expected_on_resume(reply: Reply) -> ServerMessage {
 }
 
 pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
-    let at = |slot, stamp| ReadPoint {
-        slot,
-        stamp,
-        is_stale,
-    };
     match reply {
         Reply::Decided {
             answer,
@@ -287,64 +282,40 @@ pub(super) fn expected_message(reply: Reply, is_stale: bool) -> ServerMessage {
         },
         Reply::Resumed => ServerMessage::Resumed { session: SESSION },
         Reply::Read(_, QueryResult::SessionContents(_)) => expected_on_resume(reply),
-        Reply::Read(_, QueryResult::Config(_))
-        | Reply::Read(_, QueryResult::Snapshot(_))
-        | Reply::Read(_, QueryResult::Extract(_))
-        | Reply::Read(_, QueryResult::WaiterNames(_))
-        | Reply::Read(_, QueryResult::RequestState(_))
-        | Reply::Read(_, QueryResult::Sessions(_))
-        | Reply::Read(_, QueryResult::Waiting(_)) => {
-            panic!("only HTTP asks for it")
-        }
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(view)) => {
-            ServerMessage::Lock(at(slot, stamp), view)
-        }
-        Reply::Read(
-            LogPoint { slot, stamp },
-            QueryResult::Verdict(Verification { verdict, .. }),
-        ) => ServerMessage::Verdict(at(slot, stamp), verdict),
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(page)) => {
-            ServerMessage::Locks(at(slot, stamp), page)
-        }
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::Limits(page)) => {
-            ServerMessage::Limits(at(slot, stamp), page.unwrap())
-        }
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::Items(page)) => {
-            ServerMessage::Items(at(slot, stamp), page)
-        }
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::Queues(page)) => {
-            ServerMessage::Queues(at(slot, stamp), page)
-        }
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(position_view)) => {
-            ServerMessage::Position(at(slot, stamp), position_view)
-        }
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::DryRun(outcome)) => {
-            ServerMessage::Explained(at(slot, stamp), explained(outcome, slot))
-        }
-        Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(page)) => {
-            ServerMessage::Events { page, slot, stamp }
-        }
-        Reply::Read(
-            LogPoint { slot: applied, .. },
-            QueryResult::Servers(ServerList {
-                nodes,
-                leader,
-                digest,
-            }),
-        ) => ServerMessage::Servers {
-            servers: server_rows(&nodes, leader),
-            by: NodeId::new(1),
-            applied,
-            digest,
-        },
-        Reply::Read(LogPoint { slot, .. }, QueryResult::OwnedGrant(proof)) => {
-            ServerMessage::OwnedGrant { proof, slot }
-        }
-        Reply::Read(LogPoint { slot, .. }, QueryResult::Me(CurrentUser { user, .. })) => {
-            ServerMessage::Authenticated { user, slot }
-        }
-        Reply::Read(_, QueryResult::History(_)) => panic!("only HTTP asks for the history"),
+        Reply::Read(point, result) => expected_result(point, result, is_stale),
         Reply::Failed(_) => panic!("a failure is a refusal"),
+    }
+}
+
+fn expected_result(point: LogPoint, result: QueryResult, is_stale: bool) -> ServerMessage {
+    let LogPoint { slot, stamp } = point;
+    let at = ReadPoint {
+        slot,
+        stamp,
+        is_stale,
+    };
+    match result {
+        QueryResult::Lock(view) => ServerMessage::Lock(at, view),
+        QueryResult::Verdict(checked) => ServerMessage::Verdict(at, checked.verdict),
+        QueryResult::Locks(page) => ServerMessage::Locks(at, page),
+        QueryResult::Limits(page) => ServerMessage::Limits(at, page.unwrap()),
+        QueryResult::Items(page) => ServerMessage::Items(at, page),
+        QueryResult::Queues(page) => ServerMessage::Queues(at, page),
+        QueryResult::Position(position) => ServerMessage::Position(at, position),
+        QueryResult::DryRun(outcome) => ServerMessage::Explained(at, explained(outcome, slot)),
+        QueryResult::Events(page) => ServerMessage::Events { page, slot, stamp },
+        QueryResult::Servers(list) => ServerMessage::Servers {
+            servers: server_rows(&list.nodes, list.leader),
+            by: NodeId::new(1),
+            applied: slot,
+            digest: list.digest,
+        },
+        QueryResult::OwnedGrant(proof) => ServerMessage::OwnedGrant { proof, slot },
+        QueryResult::Me(me) => ServerMessage::Authenticated {
+            user: me.user,
+            slot,
+        },
+        other => panic!("only HTTP asks for {other:?}"),
     }
 }
 

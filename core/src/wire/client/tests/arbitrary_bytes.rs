@@ -17,7 +17,7 @@ fn check_arbitrary_bytes(bytes: &[u8]) {
     for one in incoming {
         let Request {
             client,
-            ask: request,
+            body: request,
             ..
         } = *one.request;
         if request == ClientRequest::Me {
@@ -35,7 +35,7 @@ fn check_arbitrary_bytes(bytes: &[u8]) {
         let mut fresh = super::server();
         prove_session(&mut fresh);
         let (again, _) = read(&mut fresh, &encoded);
-        assert_eq!(again[0].request.ask, request);
+        assert_eq!(again[0].request.body, request);
         assert_eq!(again[0].request.client, client);
     }
     let mut caller = ClientConnection::default();

@@ -28,7 +28,7 @@ fn send_and_decode(
 }
 
 fn granted(server: &mut ServerConnection, incoming: &IncomingRequest) -> Token {
-    let ClientRequest::Acquire(acquire) = &incoming.request.ask else {
+    let ClientRequest::Acquire(acquire) = &incoming.request.body else {
         panic!("a claim");
     };
     let reply = Reply::Decided {
@@ -128,7 +128,10 @@ fn a_client_with_a_key_signs_what_it_proves() {
     let signed = proof
         .signed(&key(), SignedAction::Release { all: false })
         .unwrap();
-    assert_eq!(incoming.request.ask, ClientRequest::release(signed.clone()));
+    assert_eq!(
+        incoming.request.body,
+        ClientRequest::release(signed.clone())
+    );
     // A request that another key signed is not changed.
     let other = Some(PrivateKey::new([8; 32]));
     let incoming = send_and_decode(
@@ -137,7 +140,7 @@ fn a_client_with_a_key_signs_what_it_proves() {
         RetryIdentity::None,
         &ClientRequest::release(signed.clone()),
     );
-    assert_eq!(incoming.request.ask, ClientRequest::release(signed));
+    assert_eq!(incoming.request.body, ClientRequest::release(signed));
 }
 
 #[test]

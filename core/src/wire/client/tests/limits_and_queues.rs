@@ -72,7 +72,7 @@ pub(super) fn assert_exchanges(golden: &str, samples: Vec<(&'static str, ClientR
     for (name, body, reply) in samples {
         let (mut server, request) = (server(), requests::bytes_of(&RetryIdentity::Key(ID), &body));
         let (incoming, mut out) = read(&mut server, &request);
-        assert_eq!(incoming[0].request.ask, body, "{name}");
+        assert_eq!(incoming[0].request.body, body, "{name}");
         assert!(server.write_reply(&config(), incoming[0].number, &reply, &mut out));
         all.extend([(name, request), (name, out.clone().freeze())]);
         let message = expected_message(reply, false);

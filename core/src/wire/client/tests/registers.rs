@@ -150,7 +150,7 @@ fn a_name_at_its_cap_is_taken() {
     let mut bytes = BytesMut::new();
     let request = ClientRequest::Read(Query::Inspect { key: path(&name) });
     ClientConnection::default().write_request(ID, &RetryIdentity::None, &request, &mut bytes);
-    assert_eq!(read(&mut server(), &bytes).0[0].request.ask, request);
+    assert_eq!(read(&mut server(), &bytes).0[0].request.body, request);
 }
 
 #[test]
@@ -206,7 +206,7 @@ fn keys_are_added_to_a_claim() {
         let static_life = b"\0\x01\x01";
         let bytes = join(&[&[static_life, NAME, SHARED, ADD_KEY], end].concat());
         let (incoming, _) = read(&mut server(), &bytes);
-        let found = both(&incoming[0].request.ask);
+        let found = both(&incoming[0].request.body);
         assert_eq!(found, (expected.clone(), Lifetime::Static));
     }
 }
@@ -263,7 +263,7 @@ fn a_zone_is_known_by_its_name_as_soon_as_the_configuration_has_it() {
             .read_requests(config, &mut buffer, &mut incoming, &mut out)
             .unwrap();
         let request = &incoming[0].request;
-        request.ask.is_of_zone().then_some(request.zone)
+        request.body.is_of_zone().then_some(request.zone)
     };
     assert_eq!(zone_of(&before), None);
     assert_eq!(zone_of(&after), Some(ZoneId::new(1)));
@@ -287,7 +287,7 @@ fn bad_values_are_named_and_the_connection_lives() {
         &join(&[b"\x90\x03\0\x04acme", NAME, b"\x70\0"]),
     );
     assert!(
-        matches!(&incoming[0].request.ask, ClientRequest::Elsewhere { zone, .. } if zone == "acme")
+        matches!(&incoming[0].request.body, ClientRequest::Elsewhere { zone, .. } if zone == "acme")
     );
     let (incoming, _) = read(
         &mut server(),
@@ -319,7 +319,7 @@ fn only_a_client_that_proved_a_session_uses_it() {
         refused_as(&bytes, codes::UNPROVED_SESSION);
         let mut server = server();
         prove_session(&mut server);
-        assert_eq!(read(&mut server, &bytes).0[0].request.ask, request);
+        assert_eq!(read(&mut server, &bytes).0[0].request.body, request);
     }
 }
 

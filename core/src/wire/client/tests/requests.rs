@@ -73,7 +73,7 @@ fn write() -> Write {
 fn explain(request: ClientRequest, is_stale: bool) -> ClientRequest {
     let request = Box::new(request);
     ClientRequest::Explain {
-        ask: request,
+        body: request,
         is_stale,
     }
 }
@@ -219,7 +219,7 @@ fn every_request_is_heard_as_it_was_said() {
             from: None,
             claimant: None,
             timing: RequestTiming::default(),
-            ask: body,
+            body,
         };
         assert_eq!(incoming.len(), 1, "{name}");
         assert_eq!(*incoming[0].request, request, "{name}");
@@ -242,7 +242,7 @@ fn requests_come_out_of_a_stream_however_it_is_cut() {
                 .read_requests(&config(), &mut buffer, &mut incoming, &mut out)
                 .unwrap();
         }
-        let received: Vec<_> = incoming.into_iter().map(|one| one.request.ask).collect();
+        let received: Vec<_> = incoming.into_iter().map(|one| one.request.body).collect();
         let sent: Vec<_> = samples()
             .into_iter()
             .map(|(_, _, request)| request)
@@ -261,13 +261,13 @@ fn what_is_not_said_has_a_default() {
         holder: Bytes::new(),
         ..acquire("a/b", 0)
     };
-    assert_eq!(incoming[0].request.ask, ClientRequest::Acquire(expected));
+    assert_eq!(incoming[0].request.body, ClientRequest::Acquire(expected));
     assert_eq!(incoming[0].request.client, RetryIdentity::None);
 
     // 5 s with the command of the first protocol, and a wait without an end.
     let bytes = b"\x90\x05\0\x03a/b\x20\0\0\0\0\x05\x70\x01";
     let (incoming, _) = read(&mut server(), bytes);
-    let ClientRequest::Acquire(acquire) = &incoming[0].request.ask else {
+    let ClientRequest::Acquire(acquire) = &incoming[0].request.body else {
         panic!("a claim was made");
     };
     assert_eq!(acquire.life, Lifetime::Lease { ttl_ms: 5_000 });
@@ -350,11 +350,11 @@ proptest! {
         let parts = LockSet::new(keys.into_iter().map(part).collect()).unwrap();
         let holder = Bytes::from(holder);
         let delay_ms = delay_ms.into();
-        let ask = ClientRequest::Acquire(Acquire { wait_ms, holder, reentrant, delay_ms, priority, ..Acquire::of(parts, life) });
+        let body = ClientRequest::Acquire(Acquire { wait_ms, holder, reentrant, delay_ms, priority, ..Acquire::of(parts, life) });
         let mut server = server();
         prove_session(&mut server);
-        let (received, _) = read(&mut server, &bytes_of(&client, &ask));
-        prop_assert_eq!(&received[0].request.ask, &ask);
+        let (received, _) = read(&mut server, &bytes_of(&client, &body));
+        prop_assert_eq!(&received[0].request.body, &body);
         prop_assert_eq!(received[0].request.client, client);
     }
 
@@ -369,9 +369,9 @@ proptest! {
     ) {
         let session = session.filter(|id| *id != 0).map(SessionId::new);
         let proof = Proof { key, fence: Fence::new(fence), session, token: Token(token), bound: None };
-        for ask in [ClientRequest::Release { proof: proof.clone(), all }, ClientRequest::Renew { proof, ttl_ms }] {
-            let (received, _) = read(&mut server(), &bytes_of(&RetryIdentity::None, &ask));
-            prop_assert_eq!(&received[0].request.ask, &ask);
+        for body in [ClientRequest::Release { proof: proof.clone(), all }, ClientRequest::Renew { proof, ttl_ms }] {
+            let (received, _) = read(&mut server(), &bytes_of(&RetryIdentity::None, &body));
+            prop_assert_eq!(&received[0].request.body, &body);
         }
     }
 }

@@ -117,7 +117,7 @@ fn what_follows_an_api_key_is_asked_as_its_user() {
     let key = Principal::Key(KeyHash::of(API_KEY));
     let found = incoming.iter();
     let found: Vec<_> = found
-        .map(|incoming| (incoming.request.principal, &incoming.request.ask))
+        .map(|incoming| (incoming.request.principal, &incoming.request.body))
         .collect();
     let expected = [
         (Principal::Local, &ClientRequest::Servers),
@@ -147,7 +147,7 @@ fn a_caller_says_its_api_key_before_all_else() {
     let (incoming, _) = read(&mut server(), &encoded);
     let requests: Vec<_> = incoming
         .iter()
-        .map(|incoming| &incoming.request.ask)
+        .map(|incoming| &incoming.request.body)
         .collect();
     assert_eq!(
         requests,
@@ -251,8 +251,11 @@ fn a_user_does_not_hear_from_the_protocol_which_zones_there_are() {
     let zone = "other".into();
     let request = Box::new(ClientRequest::Acquire(acquire("a", 0)));
     assert_eq!(
-        incoming[1].request.ask,
-        ClientRequest::Elsewhere { zone, ask: request }
+        incoming[1].request.body,
+        ClientRequest::Elsewhere {
+            zone,
+            body: request
+        }
     );
 }
 

@@ -287,7 +287,7 @@ fn a_fork_is_refused() {
         config_after_change(9, "here").shared().version(),
         config_after_change(9, "there").shared().version(),
     );
-    let forked = changed(|hello| hello.mark = found);
+    let forked = changed(|hello| hello.config_version = found);
     let refusal = HelloRefusal::Forked { expected, found };
     assert_eq!(local.admit_peer(&forked), Err(refusal));
 }
@@ -295,7 +295,8 @@ fn a_fork_is_refused() {
 #[test]
 fn one_that_is_behind_or_ahead_comes_in() {
     let mut local = handshake(1);
-    let ahead = changed(|hello| hello.mark = config_after_change(9, "here").shared().version());
+    let ahead =
+        changed(|hello| hello.config_version = config_after_change(9, "here").shared().version());
     assert_eq!(local.admit_peer(&ahead), Ok(()));
     local.set_config(config_after_change(9, "here"));
     assert_eq!(local.admit_peer(&hello()), Ok(()));
@@ -367,7 +368,8 @@ fn a_joining_server_connects_once_it_is_admitted() {
     );
     // It may have been admitted since then, by a change that only it knows of.
     let later = changed(|hello| {
-        (hello.node, hello.mark) = (node, config_after_change(99, "here").shared().version())
+        (hello.node, hello.config_version) =
+            (node, config_after_change(99, "here").shared().version())
     });
     assert_eq!(local.admit_peer(&later), Ok(()));
     let [invite, join] = changes;
@@ -388,7 +390,7 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
     let four = |incarnation| {
         changed(|hello| {
             hello.node = NodeId::new(4);
-            hello.mark = newer;
+            hello.config_version = newer;
             hello.incarnation = Incarnation::new(incarnation);
         })
     };
@@ -408,7 +410,7 @@ fn a_server_that_was_away_admits_a_member_that_only_the_others_know() {
 fn a_second_server_is_called_so_even_if_its_list_differs() {
     let mut local = handshake(1);
     assert_eq!(local.admit_peer(&hello()), Ok(()));
-    let mut second = changed(|hello| hello.mark = config_version(0, 11));
+    let mut second = changed(|hello| hello.config_version = config_version(0, 11));
     second.incarnation = Incarnation::new(9);
     let refused = local.admit_peer(&second);
     assert!(
@@ -422,7 +424,7 @@ fn lists_that_differ_are_a_fork_from_the_start() {
     let mut local = handshake(1);
     let other = config(7, 2, &[1, 2]);
     let found = other.shared().version();
-    let stranger = changed(|hello| hello.mark = found);
+    let stranger = changed(|hello| hello.config_version = found);
     let expected = config(7, 1, &[1, 2, 3]).shared().version();
     let refusal = HelloRefusal::Forked { expected, found };
     assert_eq!(local.admit_peer(&stranger), Err(refusal));

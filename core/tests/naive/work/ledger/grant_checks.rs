@@ -104,7 +104,7 @@ impl Ledger {
     ) -> Checked {
         let mut claim = self.remove_claim(ticket)?;
         let channel = match &claim.wish {
-            ClaimTarget::Item(worker) => offered_channel((ticket, worker), later, machine),
+            ClaimTarget::Item(worker) => offered_channel(ticket, worker, later, machine),
             ClaimTarget::Locks(..) => None,
         };
         if channel.is_some() {
@@ -167,7 +167,7 @@ impl Ledger {
                 channel.to_string()
             })?;
             match self.is_in_order {
-                true => self.check_choice((claim, worker), channel)?,
+                true => self.check_choice(claim, worker, channel)?,
                 false => self.overdue.clear(),
             }
         }
@@ -175,7 +175,7 @@ impl Ledger {
     }
 
     /// Checks the order among channels.
-    fn check_choice(&mut self, (claim, worker): (&Claim, &Worker), chosen: &Key) -> Checked {
+    fn check_choice(&mut self, claim: &Claim, worker: &Worker, chosen: &Key) -> Checked {
         // An earlier claim may be about to take a counter that has room.
         let needed = self
             .claims_ahead(claim)
@@ -221,7 +221,8 @@ impl Ledger {
 
 /// The channel that is offered to a worker. `None` if the offer ends unused in the same entry.
 fn offered_channel(
-    (offered, worker): (TicketId, &Worker),
+    offered: TicketId,
+    worker: &Worker,
     later: &[Event],
     machine: &Machine,
 ) -> Option<Key> {

@@ -105,11 +105,14 @@ impl LogReplay {
     pub fn check_past_holders(
         &self,
         server: usize,
-        (scope, time): (&Scope, TimeOfDay),
-        (told, is_complete): (&Holders, bool),
+        scope: &Scope,
+        time: TimeOfDay,
+        told: &Holders,
+        is_complete: bool,
         errors: &mut Violations,
     ) {
-        let (slot, mut held) = (self.entry_times.last_slot_by(time), Holders::new());
+        let slot = self.entry_times.last_slot_by(time);
+        let mut held = Holders::new();
         for (zone, key) in self.reads.locks_ever_held() {
             if zone == ZONE && scope.contains(key.as_bytes()) && !is_limit_counter(key.as_bytes()) {
                 let fences = self.reads.holders_at(slot, zone, &key).iter();

@@ -54,7 +54,7 @@ impl RefusalChecker {
         let Principal::Key(key) = request.principal else {
             return;
         };
-        let edit = match &request.ask {
+        let edit = match &request.body {
             ClientRequest::EditTags { edit } => Some(Box::new(edit.clone())),
             _ => None,
         };
@@ -66,7 +66,7 @@ impl RefusalChecker {
                 edit,
             },
         );
-        let allows = |rights: &Rights| allows_request(rights, key, &request.ask);
+        let allows = |rights: &Rights| allows_request(rights, key, &request.body);
         let is_behind = self.holds_since(acknowledged, allows) && !allows(known);
         marks.hit_if(is_behind, Mark::RightUnknownAtServer);
     }

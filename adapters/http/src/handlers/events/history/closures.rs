@@ -37,14 +37,15 @@ documents! {
         holder?: Option<Cow<'a, str>> = non_empty_text(&period.holder),
         fence?: u64 = period.closure.fence.get(),
         /// Absent for taints that a version before 0.4 wrote.
-        began?: Option<String> = Some(period.closure.began).filter(|it| *it > TimeOfDay::ZERO).map(format_time),
+        began?: Option<String> = Some(period.closure.began).filter(|time| *time > TimeOfDay::ZERO).map(format_time),
         /// Absent while it lasts.
         ended?: Option<String> = period.ended.map(format_time),
     }
 }
 
 pub(crate) async fn list_closures(context: Context, fields: Box<PastWaitParams>) -> HandlerResult {
-    let cursor = HistoryCursor::decode(&context, fields.cursor.as_deref(), |it| it.parse().ok())?;
+    let cursor =
+        HistoryCursor::decode(&context, fields.cursor.as_deref(), |text| text.parse().ok())?;
     let mut asked = selection_fields!(fields);
     asked.reserved.get_or_insert(true);
     let selection = asked.resolve(&context, cursor.now()).await?;

@@ -18,7 +18,7 @@ requests! {
 /// The address at which a server sends what it has of these entries of a zone's history.
 pub fn extract_path(zone: &str, LogSpan { after, through }: LogSpan) -> String {
     let [after, through] =
-        [after, through].map(|it| format!("{}.{}", it.slot, it.time.as_millis()));
+        [after, through].map(|point| format!("{}.{}", point.slot, point.time.as_millis()));
     let zone = percent_encode(zone);
     format!("/v1/zones/{zone}/history/extract?entries={after}.{through}")
 }
@@ -31,7 +31,8 @@ fn parse_span(text: &str) -> Option<LogSpan> {
             time: TimeOfDay::from_millis(numbers.next()??),
         })
     };
-    let (after, through) = (next_point()?, next_point()?);
+    let after = next_point()?;
+    let through = next_point()?;
     numbers
         .next()
         .is_none()
@@ -58,7 +59,7 @@ pub(crate) async fn send_extract(context: Context, fields: Box<ExtractParams>) -
         .ok_or_else(|| Problem::missing_field("entries", detail))?;
     let wanted = parse_span(&entries).ok_or_else(|| Problem::bad_value("entries", detail))?;
     let searched = reader
-        .search(move |view| view.extract(wanted).map(|it| it.encode()))
+        .search(move |view| view.extract(wanted).map(|extract| extract.encode()))
         .await?;
     Ok(binary_response(searched.found.unwrap_or_default()))
 }

@@ -51,18 +51,18 @@ documents! {
         /// How long the claim waited. Absent if the history does not reach back to the grant's start.
         waited_ms?: Option<u64> = grant.waited_ms,
         /// Absent while the grant holds the lock.
-        ended?: Option<String> = end.map(|it| format_time(it.time)),
-        held_ms?: Option<u64> = end.map(|it| millis(it.time.since(grant.began))),
+        ended?: Option<String> = end.map(|end| format_time(end.time)),
+        held_ms?: Option<u64> = end.map(|end| millis(end.time.since(grant.began))),
         /// The event that ended it: `released`, `replaced`, `expired`, `forced` or `killed`.
-        end?: Option<&'static str> = end.map(|it| it.event.name()),
+        end?: Option<&'static str> = end.map(|end| end.event.name()),
         /// How it ended: like `end`, or `transferred`, `adopted`, `revoked`, `done`, `failed` or `used`.
-        outcome?: Option<&'static str> = end.map(|it| it.outcome.name()),
+        outcome?: Option<&'static str> = end.map(|end| end.outcome.name()),
         by?: Option<&'a str> = end.and_then(ClaimEnd::by),
         reason?: Option<&'a str> = end.and_then(ClaimEnd::reason),
         /// The item of a worker's grant.
-        item?: Option<String> = grant.attempt.map(|it| it.item.to_string()),
+        item?: Option<String> = grant.attempt.map(|attempt| attempt.item.to_string()),
         /// The number of that attempt.
-        attempt?: Option<u32> = grant.attempt.map(|it| it.number),
+        attempt?: Option<u32> = grant.attempt.map(|attempt| attempt.number),
     }
 }
 

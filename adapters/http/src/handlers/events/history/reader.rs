@@ -54,7 +54,7 @@ documents! {
         /// The periods whose events may be missing.
         gaps: Vec<PeriodBody> = coverage.gaps.iter().map(|(from, to)| PeriodBody::of(*from, *to)).collect(),
         /// The periods whose holders may be wrong, because the leader's clock was set back.
-        unreliable?: Vec<PeriodBody> = access.unreliable.iter().map(|it| PeriodBody::of(*it.start(), *it.end())).collect(),
+        unreliable?: Vec<PeriodBody> = access.unreliable.iter().map(|period| PeriodBody::of(*period.start(), *period.end())).collect(),
     }
 
     /// A period, with both its ends.
@@ -184,8 +184,9 @@ impl HistoryReader {
     pub(super) fn describe_events(&self, coverage: &Coverage) -> CoverageBody {
         let period = self.selection.period;
         let mut unreliable = self.access.unreliable.iter();
-        let is_reliable =
-            !unreliable.any(|it| it.contains(&period.from) || it.contains(&period.to));
+        let is_reliable = !unreliable.any(|unreliable_period| {
+            unreliable_period.contains(&period.from) || unreliable_period.contains(&period.to)
+        });
         self.describe_coverage(coverage, period.to)
             .complete_only_if(is_reliable)
     }
@@ -195,7 +196,9 @@ impl HistoryReader {
     pub(super) fn describe_intervals(&self, coverage: &Coverage) -> CoverageBody {
         let period = self.selection.period;
         let mut unreliable = self.access.unreliable.iter();
-        let is_reliable = unreliable.all(|it| period.to < *it.start() || *it.end() < period.from);
+        let is_reliable = unreliable.all(|unreliable_period| {
+            period.to < *unreliable_period.start() || *unreliable_period.end() < period.from
+        });
         self.describe_coverage(coverage, TimeOfDay::MAX)
             .complete_only_if(is_reliable)
     }

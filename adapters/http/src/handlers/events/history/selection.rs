@@ -270,7 +270,7 @@ async fn find_pool(
     loop {
         let request = Query::List(listing.clone()).into_request(is_stale);
         let page = read!(context, request, Locks)?.value;
-        pool.extend(page.locks.into_iter().map(|it| it.key));
+        pool.extend(page.locks.into_iter().map(|lock| lock.key));
         let detail =
             "more than 10,000 locks have these labels: narrow them down, or use only `prefix`";
         reject_field_if(pool.len() > POOL_LOCKS_MAX, "labels", detail)?;

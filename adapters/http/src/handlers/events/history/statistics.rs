@@ -112,7 +112,7 @@ documents! {
         first: String = format_time(group.counts.first),
         last: String = format_time(group.counts.last),
         /// Up to ten of the latest names that the clients gave themselves.
-        holders: Vec<String> = group.holders.iter().map(|it| utf8_lossy(it).into()).collect(),
+        holders: Vec<String> = group.holders.iter().map(|holder| utf8_lossy(holder).into()).collect(),
     }
 
     /// Durations in milliseconds. The percentiles are right to 1 %.
@@ -148,8 +148,8 @@ documents! {
         /// Its start.
         time: String = format_time(step.time),
         grants: u64 = step.grants,
-        wait_median_ms?: Option<u64> = step.wait.map(|it| it.median),
-        wait_p99_ms?: Option<u64> = step.wait.map(|it| it.p99),
+        wait_median_ms?: Option<u64> = step.wait.map(|wait| wait.median),
+        wait_p99_ms?: Option<u64> = step.wait.map(|wait| wait.p99),
         /// The waits that ended without a grant.
         failed_waits: u64 = step.failed_waits,
         /// The requests that were refused at once.
@@ -161,8 +161,8 @@ documents! {
         /// With `queue`: the attempts that failed.
         failed_attempts?: Option<u64> = is_of_queue.then_some(step.failed_attempts),
         /// The times from the push of an item to its first attempt.
-        item_wait_median_ms?: Option<u64> = step.item_wait.map(|it| it.median),
-        item_wait_max_ms?: Option<u64> = step.item_wait.map(|it| it.max),
+        item_wait_median_ms?: Option<u64> = step.item_wait.map(|wait| wait.median),
+        item_wait_max_ms?: Option<u64> = step.item_wait.map(|wait| wait.max),
         /// The most claims that waited at once.
         waiting: u64 = step.waiting,
         /// With `queue`: its most items, without failed ones. Absent if that is unknown.

@@ -26,7 +26,7 @@ documents! {
     /// Waits of the past and the present, by ticket.
     struct PastWaitsBody<'a> of(page: &'a WaitPage, now: TimeOfDay, cursor: Option<String>, coverage: CoverageBody) {
         waits: Vec<PastWaitBody<'a>> = page.claims().iter()
-            .flat_map(|(id, wait)| wait.locks.iter().map(move |(key, it)| PastWaitBody::of(*id, wait, key, it, now)))
+            .flat_map(|(id, wait)| wait.locks.iter().map(move |(key, of_lock)| PastWaitBody::of(*id, wait, key, of_lock, now)))
             .collect(),
         /// Continues the list, if more waits follow.
         cursor?: Option<String>,
@@ -49,11 +49,11 @@ documents! {
         ticket: String = id.to_string(),
         began: String = format_time(wait.began),
         /// Absent while the claim waits.
-        ended?: Option<String> = of_lock.end.as_ref().map(|it| format_time(it.time)),
+        ended?: Option<String> = of_lock.end.as_ref().map(|end| format_time(end.time)),
         /// Until its end, or until the present.
-        waited_ms: u64 = millis(of_lock.end.as_ref().map_or(now, |it| it.time).since(wait.began)),
+        waited_ms: u64 = millis(of_lock.end.as_ref().map_or(now, |end| end.time).since(wait.began)),
         /// How it ended: `granted`, `timed_out`, `cancelled`, `abandoned`, `refused`, `skipped` or `unknown`.
-        outcome?: Option<&'static str> = of_lock.end.as_ref().map(|it| it.outcome.name()),
+        outcome?: Option<&'static str> = of_lock.end.as_ref().map(|end| end.outcome.name()),
         by?: Option<&'a str> = of_lock.end.as_ref().and_then(ClaimEnd::by),
         reason?: Option<&'a str> = of_lock.end.as_ref().and_then(ClaimEnd::reason),
     }

@@ -145,7 +145,7 @@ impl ZoneList for Limits {
     fn rows(reply: Reply) -> Result<RowPage<LimitView>, Problem> {
         match reply {
             Reply::Read(LogPoint { slot, .. }, QueryResult::Limits(page)) => {
-                page.map_err(|it| Problem::from_refusal(it, None, slot))
+                page.map_err(|refusal| Problem::from_refusal(refusal, None, slot))
             }
             reply => Err(reply_to_problem(reply)),
         }

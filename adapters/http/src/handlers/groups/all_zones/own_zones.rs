@@ -57,7 +57,7 @@ impl<'a, L: ZoneList> Merger<'a, L> {
         let mut bytes = 0;
         while let Some(((sort_key, name), mut zone)) = self.heads.pop_first() {
             let is_full = page.rows.len() >= limit || bytes >= PAGE_BYTES;
-            if is_full && page.rows.last().is_some_and(|it| it.sort_key != sort_key) {
+            if is_full && page.rows.last().is_some_and(|row| row.sort_key != sort_key) {
                 page.has_more = true;
                 break;
             }

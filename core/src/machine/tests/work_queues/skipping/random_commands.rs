@@ -179,7 +179,7 @@ impl Run {
         }
     }
 
-    fn encode(&mut self, (client, operation): (RetryIdentity, Operation)) -> Bytes {
+    fn encode(&mut self, client: RetryIdentity, operation: Operation) -> Bytes {
         self.zones.insert(self.world.seq + 1, self.world.zone);
         self.world.encode(Validity::ALWAYS, client, operation)
     }
@@ -200,12 +200,12 @@ impl Run {
         for ticket in core::mem::take(&mut self.offered) {
             if let (Some(zone), 1..) = (self.waiting.get(&ticket).copied(), self.random_below(12)) {
                 (self.world.zone, self.world.principal) = (zone, "");
-                commands.push(self.encode((RetryIdentity::None, Operation::Confirm { ticket })));
+                commands.push(self.encode(RetryIdentity::None, Operation::Confirm { ticket }));
             }
         }
         for _ in 0..self.random_below(7) {
-            let command = self.random_command();
-            commands.push(self.encode(command));
+            let (client, operation) = self.random_command();
+            commands.push(self.encode(client, operation));
         }
         self.world.ms += [0, 1, 1, 4, 12, 150][self.random_index(6)];
         self.apply(&commands);
