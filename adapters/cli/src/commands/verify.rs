@@ -1,20 +1,26 @@
 //! `verify`: checks for a storage system whether a grant is still valid.
 
 use crate::args::{ServiceOutputArgs, parse_lock_name, parse_number, parse_owner, parse_token};
-use crate::connect::http::{self, percent_encode};
+use crate::connect::http::{self, Api};
 use crate::connect::native_client::{await_with_slow_notice, connect_client};
-use crate::connect::probe;
+use crate::connect::request::Request;
+use crate::connect::route::Route;
+use crate::connect::{credentials, probe};
 use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::add_mode_to_json;
 use crate::output::print::{OutputFormat, print_line};
-use crate::output::response_reader::{safe_json_text, str_or_empty};
+use crate::output::response_reader::{Document, read_body, safe_text};
 use crate::output::text::utf8_lossy;
 use clap::Args;
-use serde_json::{Value, json};
+use serde_json::json;
 use tenure_client::{Fence, Key, Proof, Verify, codes};
 use tenure_core::base::token::TokenText;
+use tenure_rt::clock;
+use tenure_server::bodies::VerifiedBody;
+
+type Verdict = Document<VerifiedBody<'static>>;
 
 /// The arguments of `verify`.
 #[derive(Debug, Args)]
@@ -48,12 +54,12 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
         [] => await_with_slow_notice(request_native_verdict(verify)).await?,
         addresses => request_http_verdict(verify, addresses).await?,
     };
-    let revoked_ms = verdict["revoked_ms"].as_u64();
-    let is_valid = verdict["held"] == true && !(verify.unless_revoked && revoked_ms.is_some());
+    let revoked_ms = verdict.by.as_ref().and_then(|by| by.revoked_ms);
+    let is_valid = verdict.held && !(verify.unless_revoked && revoked_ms.is_some());
     match (is_valid, verify.view.output) {
         (_, OutputFormat::Json) => print_line(&verdict)?,
         (true, OutputFormat::Table) if verify.receipt => {
-            print_line(str_or_empty(&verdict["receipt"]))?
+            print_line(verdict.receipt.as_deref().unwrap_or_default())?
         }
         (true, OutputFormat::Table) => print_line(format_held_grant(&verdict))?,
         (false, OutputFormat::Table) => {}
@@ -70,13 +76,13 @@ pub(crate) async fn verify(verify: &VerifyArgs) -> Result<(), Exit> {
     if is_valid {
         return Ok(());
     }
-    let now = match verdict["highest_fence"].as_u64() {
+    let now = match verdict.highest_fence {
         Some(fence) => format!("the highest fence is {fence}"),
         None => "the lock is free".to_owned(),
     };
     let grant = match &verify.owner {
         Some(owner) => format!("by the owner {} of this user", terminal_safe_text(owner)),
-        None => format!("under fence {}", verdict["fence"]),
+        None => format!("under fence {}", verdict.fence),
     };
     let message = format!("{} is not held {grant}: {now}", verify.name);
     Err(Exit::refused(message))
@@ -94,7 +100,7 @@ async fn find_http_addresses(verify: &VerifyArgs) -> Result<Vec<String>, Exit> {
 }
 
 /// Returns the same document and exit codes as HTTP.
-async fn request_native_verdict(verify: &VerifyArgs) -> Result<Value, Exit> {
+async fn request_native_verdict(verify: &VerifyArgs) -> Result<Verdict, Exit> {
     let client = connect_client(&verify.view.service)?;
     let name = verify.name.clone();
     let grant = match (&verify.owner, verify.fence, verify.token) {
@@ -125,12 +131,12 @@ async fn request_native_verdict(verify: &VerifyArgs) -> Result<Value, Exit> {
         }
     }
     json["highest_fence"] = verdict.highest.map(Fence::get).into();
-    Ok(json)
+    read_body(&json)
 }
 
 /// Sends the name in the query, since a proxy may rewrite a path. Servers before version 0.4.0 take it
 /// only in the path.
-async fn request_http_verdict(verify: &VerifyArgs, addresses: &[String]) -> Result<Value, Exit> {
+async fn request_http_verdict(verify: &VerifyArgs, addresses: &[String]) -> Result<Verdict, Exit> {
     let grant = match (&verify.owner, verify.fence, &verify.token) {
         (Some(owner), _, _) => ("owner", owner.clone()),
         (None, None, Some(token)) => ("token", token.to_string()),
@@ -139,28 +145,39 @@ async fn request_http_verdict(verify: &VerifyArgs, addresses: &[String]) -> Resu
     let mut form = vec![(grant.0, grant.1.as_str())];
     form.extend(verify.receipt.then_some(("receipt", "true")));
     let service = &verify.view.service;
-    let post =
-        async |path: &str| http::post_to_any(addresses, service.timeout(), path, &form).await;
+    let post = async |route: Route| -> Result<Verdict, Exit> {
+        let until = clock::now().plus(service.timeout());
+        let sorted = http::sort_responsive_first(credentials::dialer(), addresses, until).await;
+        let mut api = Api::at(&sorted, until.since(clock::now()));
+        api.send(&Request::harmless_post(route, &form)).await
+    };
     let name = verify.name.to_string();
-    let escaped = percent_encode(&name);
-    let locks = http::zone_path(service, "locks").await;
-    match post(&format!("{locks}/-:verify?name={escaped}")).await {
+    let locks = Route::own_zone(service).await.segment("locks");
+    match post(
+        locks
+            .clone()
+            .segment("-")
+            .verb("verify")
+            .field("name", &name),
+    )
+    .await
+    {
         Err(exit) if exit.is(codes::UNKNOWN_FIELD) => {}
         verdict => return verdict,
     }
-    let verdict = post(&format!("{locks}/{escaped}:verify")).await?;
+    let verdict = post(locks.segment(&name).verb("verify")).await?;
     let separators = |name: &str| name.matches(['/', '.']).count();
-    match separators(str_or_empty(&verdict["lock"])) < separators(&name) {
+    match separators(&verdict.lock) < separators(&name) {
         false => Ok(verdict),
         true => Err(Exit::refused(format!(
             "a proxy has changed the name {name} to {}: upgrade the servers, or let the proxy pass paths on unchanged",
-            safe_json_text(&verdict["lock"])
+            safe_text(&verdict.lock)
         ))),
     }
 }
 
-fn format_held_grant(verdict: &Value) -> String {
-    let [lock, mode, holder] =
-        ["lock", "mode", "holder"].map(|name| safe_json_text(&verdict[name]));
-    format!("{lock}   {mode}   {holder}   fence {}", verdict["fence"])
+fn format_held_grant(verdict: &Verdict) -> String {
+    let by = verdict.by.clone().unwrap_or_default();
+    let [lock, mode, holder] = [&*verdict.lock, &by.mode.mode, &by.holder].map(safe_text);
+    format!("{lock}   {mode}   {holder}   fence {}", verdict.fence)
 }

@@ -1,8 +1,8 @@
 //! The state of all servers, as they report it (`GET /v1/servers`).
 
-use crate::connect::{credentials, http};
+use crate::connect::credentials;
+use crate::connect::http::Api;
 use crate::output::exit::{Code, Exit};
-use crate::output::response_reader::read_body;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -121,8 +121,8 @@ impl ClusterState {
 async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
     // A slow name look-up must not count as a server that does not answer.
     drop(credentials::dialer().resolve(&http).await);
-    let view = http::get_from_any(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
-    let view: ClusterState = read_body(&view)?;
+    let mut api = Api::at(std::slice::from_ref(&http), TIMEOUT);
+    let view: ClusterState = api.get("/v1/servers").await?;
     let is_other = |id: &String| cluster.is_some_and(|own| ClusterId::from_hex(id) != Some(own));
     let other = view.up_servers().find_map(|(_, it)| {
         it.home

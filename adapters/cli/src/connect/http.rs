@@ -1,12 +1,16 @@
-//! HTTP requests of operators, each on its own connection, to a server that answers.
+//! Sends the HTTP requests of operators to a server that answers.
 
 use crate::args::ServiceArgs;
 use crate::connect::probe::{self, EndpointAnswer};
+use crate::connect::request::{Request, Retry};
+use crate::connect::route::Route;
 use crate::connect::{credentials, ingress, native_client};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
-use crate::output::response_reader::str_or_empty;
+use crate::output::response_reader::read_body;
 use crate::output::{print, suggested_commands};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::fmt;
 use std::fs::File;
@@ -18,8 +22,10 @@ use tenure_core::base::value_parsers::Address;
 use tenure_rt::net::Dialer;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{clock, spawn};
+use tenure_server::bodies::none_if_unreadable;
+pub(crate) use tenure_server::client::HttpRequest;
+use tenure_server::client::persistent::PersistentClient;
 use tenure_server::client::{CONNECT_TIMEOUT, Download, is_answer_lost, send_to_host};
-pub(crate) use tenure_server::client::{HttpRequest, percent_encode};
 use tenure_server::console::progress::Progress;
 
 /// How long to wait for further servers after the first has answered.
@@ -38,76 +44,128 @@ const STALE_READ_TIMEOUT: Duration = Duration::from_secs(4);
 /// byte.
 const DOWNLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The path of a resource in the zone.
-pub(crate) async fn zone_path(service: &ServiceArgs, path: &str) -> String {
-    let zone = service.settled_zone().await;
-    format!("/v1/zones/{}/{path}", percent_encode(&zone))
+/// The pause before the servers are searched again, for [`Retry::UntilServed`].
+const UNSERVED_PAUSE: Duration = Duration::from_millis(200);
+
+const NO_ADDRESS: &str = "no server has reported its HTTP address";
+
+/// The HTTP API at known addresses.
+pub(crate) struct Api {
+    /// In the order in which they are tried.
+    addresses: Vec<String>,
+    /// The time for each request.
+    timeout: Duration,
+    /// The connection to the first address, for [`Retry::UntilDecided`].
+    connection: PersistentClient,
 }
 
-/// Sends a request to a server that answers, within the patience of the service.
-pub(crate) async fn send_request(
+impl Api {
+    pub(crate) fn at(addresses: &[String], timeout: Duration) -> Self {
+        Self {
+            addresses: addresses.to_vec(),
+            timeout,
+            connection: PersistentClient::default(),
+        }
+    }
+
+    pub(crate) async fn get<Body: DeserializeOwned>(
+        &mut self,
+        route: impl Into<Route>,
+    ) -> Result<Body, Exit> {
+        self.send(&Request::get(route)).await
+    }
+
+    pub(crate) async fn send<Body: DeserializeOwned>(
+        &mut self,
+        request: &Request<'_>,
+    ) -> Result<Body, Exit> {
+        let until = clock::now().plus(self.timeout);
+        let answer = match request.retry {
+            Retry::UntilDecided => Box::pin(self.send_until_decided(until, request)).await?,
+            Retry::IfNotApplied | Retry::AtEachServer | Retry::UntilServed => {
+                send_with_failover(credentials::dialer(), &self.addresses, until, request).await?
+            }
+        };
+        read_body(&answer)
+    }
+
+    async fn send_until_decided(
+        &mut self,
+        until: HostTime,
+        request: &Request<'_>,
+    ) -> Result<Value, Exit> {
+        let path = request.route.to_string();
+        let api_key = credentials::api_key();
+        let message = HttpRequest {
+            method: request.method,
+            form: request.form,
+            expect: request.expect,
+            api_key: api_key.as_deref(),
+            ..HttpRequest::get(&path)
+        };
+        let mut reason = NO_ADDRESS.to_owned();
+        while let Some(address) = self.addresses.first() {
+            let answer = self
+                .connection
+                .send(credentials::dialer(), address, &message);
+            reason = match clock::timeout(self.timeout / 2, answer).await {
+                Some(Ok((200 | 201, body))) => return Ok(body),
+                Some(Ok((status @ (429 | 503 | 504), body))) => {
+                    problem_to_exit(status, &body).message
+                }
+                Some(Ok((status, body))) => return Err(problem_to_exit(status, &body)),
+                Some(Err(error)) => format!("{address}: {error}"),
+                None => format!("{address}: no answer in time"),
+            };
+            if clock::now() >= until {
+                break;
+            }
+            self.connection = PersistentClient::default();
+            self.addresses.rotate_left(1);
+            clock::sleep(RETRY_PAUSE).await;
+        }
+        Err(Exit::new(Code::NoService, reason).mark_has_reason())
+    }
+}
+
+/// Finds the servers and sends a request, both within the patience of the service.
+pub(crate) async fn send<Body: DeserializeOwned>(
     service: &ServiceArgs,
-    request: &HttpRequest<'_>,
-) -> Result<Value, Exit> {
+    request: &Request<'_>,
+) -> Result<Body, Exit> {
     let until = clock::now().plus(service.timeout());
-    let addresses = discover_addresses(service).await?;
-    let addresses = sort_responsive_first(credentials::dialer(), &addresses, until).await;
-    send_with_failover(credentials::dialer(), &addresses, until, request).await
+    loop {
+        let answer = async { find_servers(service).await?.send(request).await }.await;
+        let is_unserved = answer
+            .as_ref()
+            .is_err_and(|exit| exit.code == Code::NoService);
+        let has_time = clock::now().plus(UNSERVED_PAUSE) < until;
+        if request.retry != Retry::UntilServed || !is_unserved || !has_time {
+            return answer;
+        }
+        clock::sleep(UNSERVED_PAUSE).await;
+    }
 }
 
-/// The HTTP addresses of the servers, those that answer first, for a series of requests.
+pub(crate) async fn get<Body: DeserializeOwned>(
+    service: &ServiceArgs,
+    route: impl Into<Route>,
+) -> Result<Body, Exit> {
+    send(service, &Request::get(route)).await
+}
+
+/// The servers for one request, which gets the time that the search has left.
+async fn find_servers(service: &ServiceArgs) -> Result<Api, Exit> {
+    let until = clock::now().plus(service.timeout());
+    let addresses = responsive_addresses(service).await?;
+    Ok(Api::at(&addresses, until.since(clock::now())))
+}
+
+/// The HTTP addresses of the servers, beginning with those that answer.
 pub(crate) async fn responsive_addresses(service: &ServiceArgs) -> Result<Vec<String>, Exit> {
     let until = clock::now().plus(service.timeout());
     let addresses = discover_addresses(service).await?;
     Ok(sort_responsive_first(credentials::dialer(), &addresses, until).await)
-}
-
-/// Reads a resource from a server that answers.
-pub(crate) async fn get(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
-    send_request(service, &HttpRequest::get(path)).await
-}
-
-/// Posts a form to a server that answers.
-pub(crate) async fn post(
-    service: &ServiceArgs,
-    path: &str,
-    form: &[(&str, &str)],
-) -> Result<Value, Exit> {
-    let until = clock::now().plus(service.timeout());
-    let addresses = discover_addresses(service).await?;
-    post_to_any(&addresses, until.since(clock::now()), path, form).await
-}
-
-/// Posts a form to one of these servers that answers, within `timeout`.
-pub(crate) async fn post_to_any(
-    addresses: &[String],
-    timeout: Duration,
-    path: &str,
-    form: &[(&str, &str)],
-) -> Result<Value, Exit> {
-    let post = HttpRequest {
-        method: "POST",
-        form,
-        ..HttpRequest::get(path)
-    };
-    let until = clock::now().plus(timeout);
-    let addresses = sort_responsive_first(credentials::dialer(), addresses, until).await;
-    send_with_failover(credentials::dialer(), &addresses, until, &post).await
-}
-
-/// Reads a resource from the first of these servers that serves it, within `timeout`.
-pub(crate) async fn get_from_any(
-    addresses: &[String],
-    timeout: Duration,
-    path: &str,
-) -> Result<Value, Exit> {
-    send_with_failover(
-        credentials::dialer(),
-        addresses,
-        clock::now().plus(timeout),
-        &HttpRequest::get(path),
-    )
-    .await
 }
 
 /// Writes a resource into an empty file, from the first server that sends all of it. The inner error
@@ -190,25 +248,15 @@ async fn with_download_timeout<T>(step: impl Future<Output = io::Result<T>>) -> 
 
 /// Reads a part of the shared configuration, to print it. An operator with the token key needs it
 /// most when there is no majority, and then gets what one server knows, with a warning.
-pub(crate) async fn fetch_shared_config(service: &ServiceArgs, path: &str) -> Result<Value, Exit> {
-    let until = clock::now().plus(service.timeout());
-    let addresses = discover_addresses(service).await?;
-    let addresses = sort_responsive_first(credentials::dialer(), &addresses, until).await;
-    match send_with_failover(
-        credentials::dialer(),
-        &addresses,
-        until,
-        &HttpRequest::get(path),
-    )
-    .await
-    {
+pub(crate) async fn fetch_shared_config<Body: DeserializeOwned>(
+    service: &ServiceArgs,
+    path: &str,
+) -> Result<Body, Exit> {
+    let mut api = find_servers(service).await?;
+    match api.get(path).await {
         Err(exit) if exit.code == Code::NoService && credentials::is_root_operator() => {
-            let known = get_from_any(
-                &addresses,
-                STALE_READ_TIMEOUT,
-                &format!("{path}?stale=true"),
-            )
-            .await;
+            api.timeout = STALE_READ_TIMEOUT;
+            let known = api.get(Route::new(path).field("stale", true)).await;
             known
                 .inspect(|_| print::print_stale_warning())
                 .map_err(|_| exit)
@@ -370,21 +418,25 @@ async fn report_responsive(dialer: Dialer, name: String, sender: mpsc::Sender<Re
 }
 
 /// Sends a request to one server after the other until one serves it. A read goes on to the next
-/// server when half of the remaining time has passed. A change goes on only if it had no effect, or
-/// cannot take effect twice.
+/// server when half of the remaining time has passed.
 async fn send_with_failover(
     dialer: &Dialer,
     addresses: &[String],
     until: HostTime,
-    request: &HttpRequest<'_>,
+    request: &Request<'_>,
 ) -> Result<Value, Exit> {
+    let path = request.route.to_string();
+    let is_safe_to_retry = request.retry != Retry::IfNotApplied;
     let traceparent = std::env::var(native_client::TRACEPARENT).ok();
     let api_key = credentials::api_key();
-    let request = &HttpRequest {
+    let message = HttpRequest {
+        method: request.method,
+        form: request.form,
+        expect: request.expect,
         traceparent: traceparent.as_deref(),
         api_key: api_key.as_deref(),
         connect_timeout: connect_timeout(until, addresses),
-        ..*request
+        ..HttpRequest::get(&path)
     };
     let mut reason = None;
     let mut silent = Vec::new();
@@ -404,7 +456,7 @@ async fn send_with_failover(
             "GET" if !is_last => left / 2,
             _ => left,
         };
-        match clock::timeout(timeout, send_to_host(dialer, http, request)).await {
+        match clock::timeout(timeout, send_to_host(dialer, http, &message)).await {
             Some(Ok((200, body))) => return Ok(body),
             Some(Ok((status, body))) => {
                 let refused = problem_to_exit(status, &body);
@@ -413,10 +465,10 @@ async fn send_with_failover(
                 }
                 reason.get_or_insert(refused.message);
             }
-            Some(Err(error)) if is_answer_lost(&error) && !is_safe_to_retry(request) => {
+            Some(Err(error)) if is_answer_lost(&error) && !is_safe_to_retry => {
                 return Err(in_doubt_error(http, error));
             }
-            None if !left.is_zero() && !is_safe_to_retry(request) => {
+            None if !left.is_zero() && !is_safe_to_retry => {
                 return Err(in_doubt_error(http, "no answer in time"));
             }
             Some(Err(error)) => silent.push(format!("{http}: {error}")),
@@ -425,9 +477,7 @@ async fn send_with_failover(
     }
     Err(match reason {
         Some(reason) => Exit::new(Code::NoService, reason).mark_has_reason(),
-        None if silent.is_empty() => {
-            Exit::new(Code::NoService, "no server has reported its HTTP address")
-        }
+        None if silent.is_empty() => Exit::new(Code::NoService, NO_ADDRESS),
         None => {
             let advice =
                 "if HTTP has another address, as at a load balancer, set TENURE_URLS to it";
@@ -444,24 +494,33 @@ pub(super) fn connect_timeout(until: HostTime, addresses: &[String]) -> Duration
     (until.since(clock::now()) / shares).clamp(CONNECT_TIMEOUT, SLOW_CONNECT_TIMEOUT)
 }
 
-/// Whether a request may be sent again although a server may have executed it.
-fn is_safe_to_retry(request: &HttpRequest<'_>) -> bool {
-    let harmless = [":verify", ":transfer-leader", ":confirm"];
-    let path = request.path.split('?').next().unwrap_or_default();
-    let is_harmless = harmless.iter().any(|verb| path.ends_with(verb));
-    request.method == "GET" || is_harmless || request.expect.is_some()
-}
-
 /// The error for a change that got no answer from the server at `http`.
 fn in_doubt_error(http: &str, reason: impl fmt::Display) -> Exit {
     let advice = "the change may have been made: see `tenure config history` before you repeat it";
     Exit::new(Code::NoService, format!("{advice}. {http}: {reason}"))
 }
 
+/// The document of an error. It may be a proxy's, whose fields have other types.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Problem {
+    #[serde(deserialize_with = "none_if_unreadable")]
+    field: Option<String>,
+    #[serde(deserialize_with = "none_if_unreadable")]
+    detail: Option<String>,
+    #[serde(deserialize_with = "none_if_unreadable")]
+    code: Option<String>,
+}
+
+pub(crate) fn problem_detail(problem: &Value) -> Option<String> {
+    Problem::deserialize(problem).ok()?.detail
+}
+
 pub(crate) fn problem_to_exit(status: u16, problem: &Value) -> Exit {
-    let [field, detail, code] =
-        ["field", "detail", "code"].map(|name| str_or_empty(&problem[name]));
-    let field = &terminal_safe_text(field);
+    let problem = Problem::deserialize(problem).unwrap_or_default();
+    let detail = problem.detail.unwrap_or_default();
+    let code = problem.code.unwrap_or_default();
+    let field = &terminal_safe_text(problem.field.unwrap_or_default());
     let mut message = match detail.contains(field) {
         true => format!("{detail} ({code})"), // also without a field
         false => format!("{field}: {detail} ({code})"),
@@ -482,7 +541,7 @@ pub(crate) fn problem_to_exit(status: u16, problem: &Value) -> Exit {
 
 #[cfg(test)]
 mod tests {
-    use super::{Code, HttpRequest, send_with_failover, sort_responsive_first};
+    use super::{Code, Request, send_with_failover, sort_responsive_first};
     use bytes::BytesMut;
     use std::net::{Ipv4Addr, SocketAddr, TcpListener};
     use std::time::Duration;
@@ -506,18 +565,15 @@ mod tests {
     #[test]
     fn a_change_whose_answer_is_lost_goes_to_no_other_server() {
         const SERVED: &str = "HTTP/1.1 200 OK\r\n\r\n{}";
-        let post = |path, expect| HttpRequest {
-            method: "POST",
-            expect,
-            ..HttpRequest::get(path)
-        };
+        let post = |path, expect| Request::change("POST", path, &[], expect);
         let cases = [
             (post("/v1/users/ci:key", None), Some(Code::NoService)),
             (post("/v1/members/2:drain", Some(7)), None),
-            (post("/v1/locks/-:verify?name=a", None), None),
-            (HttpRequest::get("/v1/config"), None),
+            (Request::harmless_post("/v1/locks/a:verify", &[]), None),
+            (Request::get("/v1/config"), None),
         ];
         for (request, expected) in cases {
+            let described = format!("{request:?}");
             let answer = block_on(async move {
                 let addresses = [
                     spawn_mock_server("HTTP").await,
@@ -528,7 +584,7 @@ mod tests {
             });
             let failed = answer.expect("there is a runtime").err();
             let code = failed.as_ref().map(|exit| exit.code);
-            assert_eq!(code, expected, "{request:?}: {failed:?}");
+            assert_eq!(code, expected, "{described}: {failed:?}");
         }
     }
 

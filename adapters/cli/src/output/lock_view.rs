@@ -120,12 +120,6 @@ pub(crate) fn format_holder_body(it: &HolderBody) -> String {
     format_holder_names(holder, user, owner)
 }
 
-/// Like [`format_holder`], for any JSON object with these fields.
-pub(crate) fn format_json_holder(holder: &Value) -> String {
-    let field = |name: &str| holder[name].as_str().unwrap_or_default().as_bytes();
-    format_holder_names(field("holder"), field("user"), field("owner"))
-}
-
 /// Leaves out a user whose name is that of the holder.
 pub(crate) fn format_holder_names(holder: &[u8], user: &[u8], owner: &[u8]) -> String {
     let user =

@@ -56,7 +56,8 @@ documents! {
         /// How long each server keeps its history.
         history_age_ms: u64 = shared.retention().age_ms,
         /// The most bytes of history that each server keeps.
-        history_size: u64 = shared.retention().bytes,
+        #[schemars(with = "u64")] // only older servers omit it
+        history_size: Option<u64> = Some(shared.retention().bytes),
         /// How long the leader may be silent before the other servers replace it.
         election_timeout_ms?: Option<u64> = Some(shared.election_timeout().as_ms()),
         /// Whether the HTTP port also carries native connections.
@@ -74,22 +75,23 @@ documents! {
         location: Cow<'a, str> = Cow::from(&*member.location),
         role: Cow<'static, str> = role_name(member.role).into(),
         /// The planned change of this member, if any.
+        #[serde(deserialize_with = "crate::response::json_document::none_if_unreadable")]
         next?: Option<NextBody> = member.next.map(NextBody::from_planned_role),
         /// The member is drained, and takes no clients.
         drains?: bool = false,
     }
 
     /// The zones of all groups.
-    struct ZonesBody<'a> {
+    pub struct ZonesBody<'a> {
         zones: Vec<ListedZoneBody<'a>>,
     }
 
     /// A zone, as the group `home` knows it.
-    struct ListedZoneBody<'a> of(zone: &'a ZoneBody<'a>) {
+    pub struct ListedZoneBody<'a> of(zone: &'a ZoneBody<'a>) {
         #[serde(flatten)]
-        settings: &'a ZoneSettingsBody<'a> = &zone.settings,
+        settings: ZoneSettingsBody<'a> = zone.settings.clone(),
         /// Absent for a zone of another group, whose servers report it in `/v1/config`.
-        used?: Option<&'a UsedBody> = Some(&zone.used)
+        used?: Option<UsedBody> = zone.used.clone()
             .filter(|_| zone.settings.group.as_ref().is_none_or(|group| group == HOME_NAME)),
     }
 
@@ -97,7 +99,8 @@ documents! {
     pub struct ZoneBody<'a> of(shared: &SharedConfig, id: ZoneId, zone: &'a Zone, used: &ZoneUsage) {
         #[serde(flatten)]
         settings: ZoneSettingsBody<'a> = ZoneSettingsBody::of(shared, id, zone),
-        used: UsedBody = UsedBody::of(used),
+        #[schemars(with = "UsedBody")] // only older servers omit it
+        used: Option<UsedBody> = Some(UsedBody::of(used)),
     }
 
     pub struct ZoneSettingsBody<'a> of(shared: &SharedConfig, id: ZoneId, zone: &'a Zone) {
@@ -129,7 +132,7 @@ documents! {
     }
 
     /// The members of the cluster, and the open invitations.
-    struct MembersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime) {
+    pub struct MembersBody<'a> of(shared: &'a SharedConfig, now: ClusterTime) {
         epoch: u64 = shared.epoch().get(),
         members: Vec<MemberBody<'a>> = MemberBody::list_from_config(shared),
         leaving?: Vec<MemberBody<'a>> = shared.leaving_members().iter().map(MemberBody::of).collect(),
@@ -140,9 +143,9 @@ documents! {
     }
 
     /// An open invitation.
-    struct InviteBody of(invite: &Invite, now: ClusterTime) {
+    pub struct InviteBody of(invite: &Invite, now: ClusterTime) {
         secret_hash: String = to_hex(&invite.secret_hash),
-        role: &'static str = role_name(invite.role),
+        role: Cow<'static, str> = role_name(invite.role).into(),
         approve: bool = invite.approve,
         remaining_ms: u64 = millis(invite.until.since(now)),
     }

@@ -6,6 +6,7 @@ use crate::handlers::members::{INVITE_MS, create_invitation};
 use crate::request::params::{ChangeParams, Inspect, requests};
 use crate::response::json_document::{add_header_if_stale, documents};
 use crate::response::problem::{HandlerResult, Problem};
+use std::borrow::Cow;
 use tenure_core::base::ids::{ServerGroupId, Slot};
 use tenure_core::base::limits::CHANGE_TRIES;
 use tenure_core::base::value_parsers::ParsedDuration;
@@ -35,42 +36,44 @@ const MAX_PAUSE_MS: u64 = 10_000;
 
 documents! {
     /// The groups, as the answering one knows them.
-    struct GroupsBody<'a> of(shared: &'a SharedConfig, state: &AppState) {
+    pub struct GroupsBody<'a> of(shared: &'a SharedConfig, state: &AppState) {
         groups: Vec<GroupBody<'a>> = GroupBody::list(shared, state),
         last_move?: Option<MoveBody<'a>> = shared.directory().last_move().map(|it| MoveBody::of(shared, it)),
     }
 
     /// The latest move of zones.
-    struct MoveBody<'a> of(shared: &'a SharedConfig, last: &ZoneMove) {
+    pub struct MoveBody<'a> of(shared: &'a SharedConfig, last: &ZoneMove) {
         /// The `change` that has planned it.
         id: u64 = last.id().get(),
-        zones: Vec<&'a str> = last.plan().zones.iter()
+        zones: Vec<Cow<'a, str>> = last.plan().zones.iter()
             .filter_map(|zone| Some(shared.zones().get(zone)?.name.as_str()))
+            .map(Cow::from)
             .collect(),
         /// The `id` of the group that owned the zones before.
         source: u32 = last.source().get(),
         /// The `id` of the new group.
         target: u32 = last.plan().target.get(),
         /// `planned`, `running`, `done` or `aborted`.
-        state: &'static str = last.stage().name(),
+        state: Cow<'static, str> = last.stage().name().into(),
         /// How it has ended, and what to do after an abort.
-        detail?: Option<&'static str> = last.outcome().map(MoveOutcome::describe),
+        detail?: Option<Cow<'static, str>> = last.outcome().map(MoveOutcome::describe).map(Cow::from),
         /// The time from the pause to the commit. The new group does not know it.
         pause_ms?: Option<u64> = last.outcome().and_then(MoveOutcome::pause_ms)
             .filter(|_| last.plan().target != shared.directory().own_group()),
     }
 
     /// A group of servers.
-    struct GroupBody<'a> of(shared: &'a SharedConfig, id: ServerGroupId, servers: &[Member], lag: Option<GroupLag>) {
+    pub struct GroupBody<'a> of(shared: &'a SharedConfig, id: ServerGroupId, servers: &[Member], lag: Option<GroupLag>) {
         id: u32 = id.get(),
-        name: &'a str = shared.directory().name_of(id),
+        name: Cow<'a, str> = shared.directory().name_of(id).into(),
         /// `invited`, `waiting` for its first zone, `receiving`, `founding`, `started` or `forgotten`.
-        state: &'static str = shared.directory().stage_of(id).name(),
+        state: Cow<'static, str> = shared.directory().stage_of(id).name().into(),
         /// Whether the answering server is in this group.
         own?: bool = id == shared.directory().own_group(),
-        zones: Vec<&'a str> = shared.zones().iter()
+        zones: Vec<Cow<'a, str>> = shared.zones().iter()
             .filter(|(zone, _)| shared.directory().owner_of(**zone) == id)
             .map(|(_, zone)| zone.name.as_str())
+            .map(Cow::from)
             .collect(),
         /// Its servers that take clients.
         servers: Vec<GroupServerBody> = servers.iter().map(GroupServerBody::of).collect(),
@@ -83,7 +86,7 @@ documents! {
     }
 
     /// A server of a group.
-    struct GroupServerBody of(member: &Member) {
+    pub struct GroupServerBody of(member: &Member) {
         id: u64 = member.node.get(),
         peer: String = member.peer.clone(),
         client: String = member.client.clone(),

@@ -45,7 +45,7 @@ pub(super) const INVITE_MS: u64 = 3_600_000;
 
 documents! {
     /// A new member.
-    struct NewBody of(mark: ConfigVersion, node: NodeId, already: bool) {
+    pub struct NewBody of(mark: ConfigVersion, node: NodeId, already: bool) {
         change: u64 = mark.change.get(),
         hash: String = format_config_hash(mark),
         id: u64 = node.get(),
@@ -54,7 +54,7 @@ documents! {
     }
 
     /// An invitation.
-    struct InvitedBody of(mark: ConfigVersion, secret: String) {
+    pub struct InvitedBody of(mark: ConfigVersion, secret: String) {
         change: u64 = mark.change.get(),
         hash: String = format_config_hash(mark),
         /// The secret with which one server may join, once.

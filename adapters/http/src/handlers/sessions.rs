@@ -96,7 +96,7 @@ documents! {
     }
 
     /// A session with some of its locks and tickets.
-    struct SessionBody<'a> of(view: &'a SessionView) {
+    pub struct SessionBody<'a> of(view: &'a SessionView) {
         session: String = view.session.to_hex(),
         identifier: Cow<'a, str> = utf8_lossy(&view.identifier),
         ttl_ms: u64 = view.ttl_ms,

@@ -58,7 +58,7 @@ documents! {
     }
 
     /// A waiting claim.
-    struct WaitingBody<'a> of(claim: &'a WaitingView) {
+    pub struct WaitingBody<'a> of(claim: &'a WaitingView) {
         /// The first ten locks for which it waits.
         locks: Vec<String> =
             claim.parts.iter().take(SESSION_SHOWN_MAX).map(|part| part.key.to_string()).collect(),
@@ -68,7 +68,7 @@ documents! {
     }
 
     /// A waiting claim, with the clients that block it.
-    struct BlockedBody<'a> of(view: &'a BlockedView) {
+    pub struct BlockedBody<'a> of(view: &'a BlockedView) {
         #[serde(flatten)]
         claim: WaitingBody<'a> = WaitingBody::of(&view.claim),
         user?: Cow<'a, str> = utf8_lossy(&view.user),
@@ -86,18 +86,18 @@ documents! {
         /// The ID of the trust rule with which such a booking ends.
         trust_rule?: Option<String> = view.trust_rule.map(|id| id.to_string()),
         /// The labels of its pool. `locks` then has only some of the devices.
-        labels?: Option<&'a str> = view.labels.as_deref(),
+        labels?: Option<Cow<'a, str>> = view.labels.as_deref().map(Cow::from),
         /// Its `ttl` or `expires`.
         ttl_ms?: Option<u64> = view.lifetime_ms,
         wait_remaining_ms: u64 = view.wait_remaining_ms,
         /// The time until a booking begins, if earlier bookings keep their full time. Absent if unknown, as behind a job.
         earliest_start_ms?: Option<u64> = view.earliest_start_ms,
         /// Why all others go first: `too-few-devices` match, `frozen-zone`, or its `count` needs a device with a `long-lease`, which `blocked_by` names.
-        set_aside?: Option<&'static str> = view.set_aside.map(|reason| match reason {
+        set_aside?: Option<Cow<'static, str>> = view.set_aside.map(|reason| match reason {
             SetAsideReason::LongLease => "long-lease",
             SetAsideReason::TooFewDevices => "too-few-devices",
             SetAsideReason::FrozenZone => "frozen-zone",
-        }),
+        }).map(Cow::from),
         /// The free devices that it keeps idle until it has its `count`.
         kept_locks?: Vec<String> = view.kept_locks.iter().map(ToString::to_string).collect(),
         /// The `holder` of an earlier claim that keeps one of its locks idle.
@@ -105,9 +105,9 @@ documents! {
     }
 
     /// A limit that has no room for a waiting claim.
-    struct AwaitedLimitBody<'a> of(full: &'a LimitFull) {
+    pub struct AwaitedLimitBody<'a> of(full: &'a LimitFull) {
         /// The name of the limit, or of the override as `LIMIT/OVERRIDE`.
-        name: &'a str = full.limit(),
+        name: Cow<'a, str> = full.limit().into(),
         /// The values for which it is full.
         pairs?: Option<String> = full.counter.own_pairs().map(|pairs| pairs.to_string()),
         max: u32 = full.max,
@@ -116,7 +116,7 @@ documents! {
     }
 
     /// A client that blocks a waiting claim.
-    struct InTheWayBody<'a> of(view: &'a BlockerView) {
+    pub struct InTheWayBody<'a> of(view: &'a BlockerView) {
         lock: String = view.key.to_string(),
         holder: Cow<'a, str> = utf8_lossy(&view.holder),
         /// The user who made the claim, if the client had an API key.

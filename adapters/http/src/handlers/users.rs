@@ -128,7 +128,7 @@ documents! {
     }
 
     /// A new API key.
-    struct NewKeyBody of(
+    pub struct NewKeyBody of(
         mark: ConfigVersion,
         user: String,
         api_key: Option<String>,

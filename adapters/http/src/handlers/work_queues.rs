@@ -104,7 +104,7 @@ documents! {
     }
 
     /// A page of work queues.
-    struct QueuesBody<'a> of(page: &'a RowPage<QueueView>, cursors: &CursorCodec) {
+    pub struct QueuesBody<'a> of(page: &'a RowPage<QueueView>, cursors: &CursorCodec) {
         queues: Vec<QueueBody<'a>> = page.rows.iter().map(QueueBody::of).collect(),
         /// The cursor of the next page, if there is one.
         cursor?: Option<String> = cursors.encode_next_row_cursor(page, QueueView::cursor),

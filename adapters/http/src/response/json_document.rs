@@ -4,7 +4,9 @@ use crate::response::memory_limit::SMALL_BYTES_MAX;
 use crate::transport::body::{Body, Response};
 use http::{HeaderName, HeaderValue, StatusCode, header};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
-use serde::{Serialize, Serializer};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
 use std::borrow::Cow;
 use std::fmt::Display;
 use tenure_core::base::ids::{Fence, Slot};
@@ -172,6 +174,17 @@ impl<T> JsonSchema for AsText<T> {
 
 pub(crate) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
+}
+
+/// Reads a field that may have an unknown form, such as a variant of a newer server.
+///
+/// # Errors
+///
+/// The input is not JSON.
+pub fn none_if_unreadable<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+    from: D,
+) -> Result<Option<T>, D::Error> {
+    Ok(serde_json::from_value(Value::deserialize(from)?).ok())
 }
 
 /// A name that a client chose, which need not be UTF-8.

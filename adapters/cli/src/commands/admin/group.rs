@@ -4,21 +4,26 @@ use crate::args::{ConfigEditArgs, ServiceArgs, ServiceOutputArgs, parse_duration
 use crate::commands::admin::config_change::{
     change_config_and_print, print_config_change, send_config_change, split_settings,
 };
+use crate::commands::admin::group_freezes::http_addresses;
 use crate::commands::admin::member::join_command::{JoinCommand, warn_if_key_is_not_sent};
 use crate::connect::all_zones::get_when_served;
 use crate::connect::cluster_status::ClusterState;
-use crate::connect::http::{self, percent_encode};
+use crate::connect::http;
+use crate::connect::route::Route;
 use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
-use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
+use crate::output::response_reader::{
+    Document, join_safe_texts, json_rows, read_body, safe_text, safe_text_or_empty,
+};
 use crate::output::table::TablePrinter;
-use crate::output::text::join_with;
 use clap::Subcommand;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use std::time::Duration;
 use tenure_rt::clock;
+use tenure_server::bodies::{GroupBody, GroupsBody, InvitedBody, MoveBody};
 
 /// How often `group move` asks for the state of its move.
 const WATCH_INTERVAL: Duration = Duration::from_millis(100);
@@ -87,18 +92,13 @@ pub(crate) async fn run(verb: &GroupCommand) -> Result<(), Exit> {
         } => move_zones(zones, to, *max_pause, service).await,
         GroupCommand::Move { service, .. } => cancel_move(service).await,
         GroupCommand::Forget { name, service } => {
-            let path = format!("/v1/groups/{}:forget", percent_encode(name));
+            let route = Route::group(name).verb("forget");
             print_config_change(
-                &send_config_change("POST", &path, Vec::new(), None, service).await?,
+                &send_config_change("POST", route, Vec::new(), None, service).await?,
             )
         }
         GroupCommand::Set { name, edit } => {
-            change_config_and_print(
-                "PATCH",
-                &format!("/v1/groups/{}", percent_encode(name)),
-                edit,
-            )
-            .await
+            change_config_and_print("PATCH", Route::group(name), edit).await
         }
         GroupCommand::Invite {
             name,
@@ -110,56 +110,58 @@ pub(crate) async fn run(verb: &GroupCommand) -> Result<(), Exit> {
 }
 
 async fn list_groups(view: &ServiceOutputArgs) -> Result<(), Exit> {
-    let answer = http::fetch_shared_config(&view.service, "/v1/groups").await?;
-    let groups = array_or_empty(&answer["groups"]);
-    let last = &answer["last_move"];
-    if last.is_object() && last["state"] != "done" {
+    let answer: Document<GroupsBody> =
+        http::fetch_shared_config(&view.service, "/v1/groups").await?;
+    if let Some(last) = &answer.last_move
+        && last.state != "done"
+    {
         eprintln!("tenure: {}", describe_move(last));
     }
-    for lag in groups.iter().filter_map(describe_lag) {
+    for lag in answer.groups.iter().filter_map(describe_lag) {
         eprintln!("tenure: warning: {lag}");
     }
     match view.output {
-        OutputFormat::Json => print::print_lines(groups),
+        OutputFormat::Json => print::print_lines(json_rows(&answer.json, "groups")),
         OutputFormat::Table => TablePrinter::new(["GROUP", "STATE", "ZONES", "SERVERS"])
-            .print_page(groups.iter().map(group_row)),
+            .print_page(answer.groups.iter().map(group_row)),
     }
 }
 
 /// What to say of a group that has lacked a change of home for too long.
-pub(super) fn describe_lag(group: &Value) -> Option<String> {
-    let age = format_duration(group["lag_ms"].as_u64().filter(|_| group["lags"] == true)?);
-    let error = group["link_error"]
-        .as_str()
-        .map(|it| format!(" ({})", terminal_safe_text(it)));
+pub(super) fn describe_lag(group: &GroupBody) -> Option<String> {
+    let age = format_duration(group.lag_ms.filter(|_| group.lags)?);
+    let error = group
+        .link_error
+        .as_ref()
+        .map(|error| format!(" ({})", terminal_safe_text(error)));
     // Without a link, neither end knows what the other has.
     let verb = if error.is_some() { "may have" } else { "has" };
     Some(format!(
         "group {} {verb} lacked a change of users or zones for {age}{}",
-        safe_json_text(&group["name"]),
+        safe_text(&group.name),
         error.unwrap_or_default()
     ))
 }
 
 async fn cancel_move(service: &ServiceArgs) -> Result<(), Exit> {
-    let answer = http::get(service, "/v1/groups").await?;
-    let mut groups = array_or_empty(&answer["groups"]).iter();
-    let target = groups.find(|it| it["state"] == "receiving");
+    let listed: GroupsBody = http::get(service, "/v1/groups").await?;
+    let target = listed
+        .groups
+        .iter()
+        .find(|group| group.state == "receiving");
     let target =
         target.ok_or_else(|| Exit::refused("no move is running: see `tenure group ls`"))?;
-    let path = format!(
-        "/v1/groups/{}:cancel-move",
-        percent_encode(str_or_empty(&target["name"]))
-    );
-    let answer = send_config_change("POST", &path, Vec::new(), None, service).await?;
-    print::print_line(describe_move(&answer["last_move"]))
+    let route = Route::group(&target.name).verb("cancel-move");
+    let answer = send_config_change("POST", route, Vec::new(), None, service).await?;
+    let last = read_body::<GroupsBody>(&answer.json)?.last_move;
+    print::print_line(describe_move(&last.unwrap_or_default()))
 }
 
 /// Waits until a request for a moved zone gets an answer through the servers of this command. The move is
 /// committed in any case.
 async fn wait_until_served(zone: &str, service: &ServiceArgs) {
-    let path = format!("/v1/zones/{}/locks?limit=1", percent_encode(zone.trim()));
-    if let Err(exit) = get_when_served(service, &path).await
+    let route = Route::zone(zone.trim()).segment("locks").field("limit", 1);
+    if let Err(exit) = get_when_served::<IgnoredAny>(service, route).await
         && exit.code == Code::NoService
     {
         eprintln!(
@@ -169,17 +171,14 @@ async fn wait_until_served(zone: &str, service: &ServiceArgs) {
     }
 }
 
-fn describe_move(last: &Value) -> String {
-    let zones = join_with(
-        array_or_empty(&last["zones"]).iter().map(safe_json_text),
-        ", ",
-    );
-    match last["state"] == "aborted" {
+fn describe_move(last: &MoveBody) -> String {
+    let zones = join_safe_texts(&last.zones, ", ");
+    match last.state == "aborted" {
         true => format!(
             "the move of {zones} was aborted: {}. The zones stay with their group; leases that ran out during a pause have ended",
-            safe_json_text(&last["detail"])
+            safe_text_or_empty(last.detail.as_deref())
         ),
-        false => format!("the move of {zones} is {}", safe_json_text(&last["state"])),
+        false => format!("the move of {zones} is {}", safe_text(&last.state)),
     }
 }
 
@@ -195,21 +194,21 @@ async fn move_zones(
     );
     let mut form = vec![("zones", names.as_str())];
     form.extend(max_pause.as_deref().map(|it| ("max_pause", it)));
-    let path = format!("/v1/groups/{}:move", percent_encode(to));
-    let planned = send_config_change("POST", &path, form, None, service).await?;
+    let route = Route::group(to).verb("move");
+    let planned = send_config_change("POST", route, form, None, service).await?;
     let mut note_at = Some(clock::now().plus(NOTE_AFTER));
     let last = loop {
-        let mut answer = http::get(service, "/v1/groups").await.inspect_err(|_| {
+        let listed: GroupsBody = http::get(service, "/v1/groups").await.inspect_err(|_| {
             eprintln!("tenure: the move goes on: `tenure group ls` shows how it ends");
         })?;
-        let last = answer["last_move"].take();
-        if last["id"].as_u64() > planned["change"].as_u64() {
-            return Err(Exit::refused(
-                "another move has followed: `tenure group ls` shows the owners",
-            ));
-        }
-        if last["id"] == planned["change"] && last["detail"].is_string() {
-            break last;
+        match listed.last_move {
+            Some(last) if last.id > planned.change => {
+                return Err(Exit::refused(
+                    "another move has followed: `tenure group ls` shows the owners",
+                ));
+            }
+            Some(last) if last.id == planned.change && last.detail.is_some() => break last,
+            Some(_) | None => {}
         }
         if note_at.take_if(|at| clock::now() >= *at).is_some() {
             eprintln!(
@@ -218,7 +217,7 @@ async fn move_zones(
         }
         clock::sleep(WATCH_INTERVAL).await;
     };
-    if last["state"] != "done" {
+    if last.state != "done" {
         return Err(Exit::refused(describe_move(&last)));
     }
     wait_until_served(names.split(',').next().unwrap_or_default(), service).await;
@@ -226,7 +225,7 @@ async fn move_zones(
     let to = terminal_safe_text(to);
     print::print_line(format!(
         "Moved {names} to group {to} in {} ms",
-        last["pause_ms"]
+        Value::from(last.pause_ms)
     ))?;
     eprintln!(
         "tenure: save a new backup of each group. To restore an older one without --join, the servers of all groups must be stopped for good"
@@ -234,14 +233,12 @@ async fn move_zones(
     Ok(())
 }
 
-fn group_row(group: &Value) -> [String; 4] {
-    let zones = array_or_empty(&group["zones"]).iter().map(safe_json_text);
-    let servers = array_or_empty(&group["servers"]).iter();
+fn group_row(group: &GroupBody) -> [String; 4] {
     [
-        safe_json_text(&group["name"]),
-        safe_json_text(&group["state"]),
-        join_with(zones, ","),
-        join_with(servers.map(|it| safe_json_text(&it["http"])), ","),
+        safe_text(&group.name),
+        safe_text(&group.state),
+        join_safe_texts(&group.zones, ","),
+        join_safe_texts(&http_addresses(group), ","),
     ]
 }
 
@@ -252,16 +249,22 @@ async fn invite_founders(
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
     // The servers of another group would not know the invitation.
-    let groups = http::get(service, "/v1/groups").await?;
-    let home = array_or_empty(&groups["groups"][0]["servers"]).iter();
-    let home = Vec::from_iter(home.map(|server| str_or_empty(&server["http"])));
-    let (path, number) = (
-        format!("/v1/groups/{}:invite", percent_encode(name)),
-        count.to_string(),
-    );
+    let listed: GroupsBody = http::get(service, "/v1/groups").await?;
+    let home = listed
+        .groups
+        .first()
+        .map(http_addresses)
+        .unwrap_or_default();
+    let route = Route::group(name).verb("invite");
+    let number = count.to_string();
     form.push(("count", &number));
-    let invited = send_config_change("POST", &path, form, None, service).await?;
-    let line = JoinCommand::new(str_or_empty(&invited["secret"]), &home, "");
+    let invited = send_config_change("POST", route, form, None, service).await?;
+    let InvitedBody { secret, .. } = read_body(&invited.json)?;
+    let line = JoinCommand::new(
+        &secret,
+        &Vec::from_iter(home.iter().map(String::as_str)),
+        "",
+    );
     for _ in 0..count {
         print::print_line(&line.command)?;
     }
@@ -270,7 +273,6 @@ async fn invite_founders(
         line.placeholders,
         name = terminal_safe_text(name)
     );
-    let home = Vec::from_iter(home.into_iter().map(str::to_owned));
     warn_if_key_is_not_sent(&ClusterState::fetch(&home).await.unwrap_or_default());
     Ok(())
 }

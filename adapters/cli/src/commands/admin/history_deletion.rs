@@ -2,27 +2,27 @@
 
 use crate::args::ServiceArgs;
 use crate::commands::command_line_parser::ambiguity::is_typed_at_shell;
-use crate::connect::http::{self, percent_encode};
+use crate::connect::http;
+use crate::connect::route::Route;
 use crate::output::exit::Exit;
-use crate::output::text::join_with;
 use std::io;
 use tenure_client::codes;
+use tenure_server::bodies::DeletionBody;
 
 /// Says what the settings delete. Returns whether that may be anything.
 pub(super) async fn report_deletion(settings: &[(&str, &str)], service: &ServiceArgs) -> bool {
-    let limits = settings
-        .iter()
-        .filter(|(name, _)| name.trim().starts_with("history_"));
-    let query = join_with(
-        limits.map(|(name, value)| format!("{}={}", percent_encode(name), percent_encode(value))),
-        "&",
-    );
-    if query.is_empty() {
+    let mut limits = settings.to_vec();
+    limits.retain(|(name, _)| name.trim().starts_with("history_"));
+    if limits.is_empty() {
         return false;
     }
-    let events = match http::get(service, &format!("/v1/server/history-deletion?{query}")).await {
-        Ok(answer) if answer["events"] == 0 => return false,
-        Ok(answer) => format!("deletes about {} events", answer["events"]),
+    let mut route = Route::new("/v1/server/history-deletion");
+    for (name, value) in limits {
+        route = route.field(name, value);
+    }
+    let events = match http::get(service, route).await {
+        Ok(DeletionBody { events: 0 }) => return false,
+        Ok(DeletionBody { events }) => format!("deletes about {events} events"),
         // The change itself reports a wrong value or a missing permission.
         Err(exit) if is_refused_anyway(&exit) => return false,
         Err(_) => "may delete events".to_owned(),

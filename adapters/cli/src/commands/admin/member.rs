@@ -7,20 +7,24 @@ use crate::commands::admin::config_change::{
 use crate::commands::admin::member_table::{MEMBER_COLUMNS, member_row};
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http::{self, HttpRequest};
+use crate::connect::request::Request;
+use crate::connect::route::Route;
 use crate::connect::{credentials, ingress};
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
-use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};
+use crate::output::response_reader::{Document, read_body};
 use crate::output::table::TablePrinter;
 use join_command::{JoinCommand, tls_invitation, warn_if_key_is_not_sent};
-use serde_json::Value;
 use std::time::Duration;
 use tenure_client::codes;
 use tenure_core::base::limits::DISK_TIMEOUT;
 use tenure_core::base::time::HostTime;
 use tenure_core::base::value_parsers::{Invitation, ParsedDuration};
 use tenure_rt::clock;
-use tenure_server::bodies::{ConfigBody, NextBody};
+use tenure_server::bodies::{
+    ClusterBody, ConfigBody, InviteBody, InvitedBody, MarkBody, MemberBody, MembersBody, NewBody,
+    NextBody,
+};
 use tenure_server::client::fetch_text;
 
 pub(super) mod join_command;
@@ -46,7 +50,7 @@ pub(crate) async fn run(verb: &MemberCommand) -> Result<(), Exit> {
         MemberCommand::Ls(view) => list_members(view).await,
         MemberCommand::Transfer { id, service } => transfer_leader(*id, service).await,
         MemberCommand::Set { id, edit } => {
-            change_config_and_print("PATCH", &format!("/v1/members/{id}"), edit).await
+            change_config_and_print("PATCH", Route::new(format!("/v1/members/{id}")), edit).await
         }
         MemberCommand::Add(edit) => {
             add_member("/v1/members", split_settings(&edit.settings)?, edit).await
@@ -133,7 +137,7 @@ async fn issue_invitations(
     for _ in 0..count {
         let invited =
             send_config_change("POST", "/v1/members:invite", form.clone(), None, service).await?;
-        let secret = str_or_empty(&invited["secret"]);
+        let secret = &read_body::<InvitedBody>(&invited.json)?.secret;
         has_tls = tls_invitation(secret).is_some();
         match has_tls {
             true => print::print_line(JoinCommand::new(secret, &at, "").command)?,
@@ -152,13 +156,17 @@ async fn issue_invitations(
 }
 
 /// Removes a member. If `members_min` prevents that, the error says what to do.
-async fn remove_member(id: u64, expect: Option<u64>, service: &ServiceArgs) -> Result<Value, Exit> {
-    let path = format!("/v1/members/{id}");
-    let removed = send_config_change("DELETE", &path, Vec::new(), expect, service).await;
+async fn remove_member(
+    id: u64,
+    expect: Option<u64>,
+    service: &ServiceArgs,
+) -> Result<Document<MarkBody>, Exit> {
+    let route = Route::new(format!("/v1/members/{id}"));
+    let removed = send_config_change("DELETE", route, Vec::new(), expect, service).await;
     if !removed.as_ref().is_err_and(|it| it.is(codes::CONFIG_UNFIT)) {
         return removed;
     }
-    let config: ConfigBody<'_> = read_body(&http::get(service, "/v1/config").await?)?;
+    let config: ConfigBody<'_> = http::get(service, "/v1/config").await?;
     let required = config.members_min;
     let others = config.members.iter().filter(|it| it.id != id);
     let staying =
@@ -186,8 +194,8 @@ fn warn_of_unitless_ttl(form: &[(&str, &str)]) {
 }
 
 async fn change_member(one: &MemberArgs, verb: &str, form: Vec<(&str, &str)>) -> Result<(), Exit> {
-    let path = format!("/v1/members/{}{verb}", one.id);
-    print_config_change(&send_config_change("POST", &path, form, one.expect, &one.service).await?)
+    let route = Route::new(format!("/v1/members/{}{verb}", one.id));
+    print_config_change(&send_config_change("POST", route, form, one.expect, &one.service).await?)
 }
 
 async fn transfer_leader(to: Option<u64>, service: &ServiceArgs) -> Result<(), Exit> {
@@ -197,8 +205,8 @@ async fn transfer_leader(to: Option<u64>, service: &ServiceArgs) -> Result<(), E
     let mut attempts = if to.is_some() { TRANSFER_ATTEMPTS } else { 1 };
     let end = clock::now().plus(ELECTION_TIMEOUT);
     loop {
-        let response = http::post(service, "/v1/cluster:transfer-leader", &form).await?;
-        let before = response["leader"].as_u64();
+        let request = Request::harmless_post("/v1/cluster:transfer-leader", &form);
+        let before = http::send::<ClusterBody>(service, &request).await?.leader;
         let deadline = clock::now().plus(TRANSFER_TIMEOUT);
         attempts -= 1;
         match wait_for_new_leader(service, to, before, before, deadline).await {
@@ -246,7 +254,9 @@ async fn is_leader_unsettled(service: &ServiceArgs, leader: Option<u64>) -> bool
 }
 
 async fn fetch_leader(service: &ServiceArgs) -> Result<Option<u64>, Exit> {
-    Ok(http::get(service, "/v1/cluster").await?["leader"].as_u64())
+    Ok(http::get::<ClusterBody>(service, "/v1/cluster")
+        .await?
+        .leader)
 }
 
 fn leader_transfer_error_text(to: Option<u64>, now: Option<u64>) -> String {
@@ -269,8 +279,8 @@ async fn add_member(
 ) -> Result<(), Exit> {
     let added = send_config_change("POST", path, form, edit.expect, &edit.service).await?;
     print_config_change(&added)?;
-    let id = &added["id"];
-    let before = match added["already"] == true {
+    let NewBody { id, already, .. } = read_body(&added.json)?;
+    let before = match already {
         true => "It was already added. ",
         false => "",
     };
@@ -283,45 +293,40 @@ async fn add_member(
 async fn list_members(
     ServiceOutputArgs { service, output }: &ServiceOutputArgs,
 ) -> Result<(), Exit> {
-    let members = http::fetch_shared_config(service, "/v1/members").await?;
+    let members: Document<MembersBody> = http::fetch_shared_config(service, "/v1/members").await?;
     if *output == OutputFormat::Json {
         return print::print_line(members);
     }
     let servers = ClusterState::fetch(&http::discover_addresses(service).await?).await?;
     let leader = servers.leader();
-    let state = |member: &Value| {
-        let id = member["id"].as_u64().unwrap_or_default();
-        match servers.is_up(id) {
-            _ if leader == Some(id) => "leads",
-            true => "up",
-            false => "down",
-        }
+    let state = |member: &MemberBody| match servers.is_up(member.id) {
+        _ if leader == Some(member.id) => "leads",
+        true => "up",
+        false => "down",
     };
-    let row = |member: &Value, state: &str| {
+    let row = |member: &MemberBody, state: &str| {
         let [id, role, next, peer, client, http, location] = member_row(member);
         let state = state.to_owned();
         [id, state, role, next, peer, client, http, location]
     };
     let [id, role, next, peer, client, http, location] = MEMBER_COLUMNS;
     let head = [id, "STATE", role, next, peer, client, http, location];
-    let [staying, leaving, invitations] =
-        ["members", "leaving", "invitations"].map(|name| array_or_empty(&members[name]).iter());
-    let staying = staying.map(|member| row(member, state(member)));
-    TablePrinter::new(head)
-        .print_page(staying.chain(leaving.map(|member| row(member, "leaves"))))?;
-    print::print_lines(invitations.map(format_invitation))
+    let staying = members
+        .members
+        .iter()
+        .map(|member| row(member, state(member)));
+    let leaving = members.leaving.iter().map(|member| row(member, "leaves"));
+    TablePrinter::new(head).print_page(staying.chain(leaving))?;
+    print::print_lines(members.invitations.iter().map(format_invitation))
 }
 
-fn format_invitation(invitation: &Value) -> String {
-    let hash: String = str_or_empty(&invitation["secret_hash"])
-        .chars()
-        .take(8)
-        .collect();
-    let seconds = invitation["remaining_ms"].as_u64().unwrap_or_default() / 1000;
-    let approve = match invitation["approve"] == true {
+fn format_invitation(invitation: &InviteBody) -> String {
+    let hash: String = invitation.secret_hash.chars().take(8).collect();
+    let seconds = invitation.remaining_ms / 1000;
+    let approve = match invitation.approve {
         true => ", needs approval",
         false => "",
     };
-    let role = str_or_empty(&invitation["role"]);
+    let role = &invitation.role;
     format!("invitation {hash}   role {role}{approve}   for {seconds} s")
 }

@@ -2,6 +2,7 @@
 
 use crate::args::{ServiceArgs, ServiceOutputArgs, parse_duration, path_parser};
 use crate::connect::http;
+use crate::connect::request::Request;
 use crate::output::duration::format_duration_rounded_up;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
@@ -9,6 +10,7 @@ use crate::output::print::{OutputFormat, print_line, print_lines};
 use crate::output::text::join_with;
 use crate::system::anonymous_file;
 use clap::{Args, Subcommand};
+use serde::de::IgnoredAny;
 use serde_json::json;
 use std::fmt::Display;
 use std::fs::File;
@@ -209,9 +211,8 @@ async fn confirm_backup(args: &SaveArgs) {
 
 /// Returns a warning if the request fails. Servers of earlier versions do not know it.
 async fn send_confirmation(service: &ServiceArgs) -> Option<String> {
-    let failure = http::post(service, "/v1/snapshot:confirm", &[])
-        .await
-        .err()?;
+    let request = Request::harmless_post("/v1/snapshot:confirm", &[]);
+    let failure = http::send::<IgnoredAny>(service, &request).await.err()?;
     (failure.code != Code::Usage).then(|| {
         let cause = terminal_safe_text(&failure.message);
         format!("the backup is saved, but the cluster was not told, and may report an old backup: {cause}")

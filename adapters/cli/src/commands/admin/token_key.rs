@@ -2,19 +2,19 @@
 //! they run.
 
 use crate::args::{ServiceArgs, path_parser};
+use crate::commands::admin::group_freezes::http_addresses;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::http;
 use crate::output::duration::format_duration_rounded_up;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print;
-use crate::output::response_reader::{array_or_empty, safe_json_text, str_or_empty};
+use crate::output::response_reader::safe_text;
 use crate::output::suggested_commands;
 use clap::Args;
-use serde_json::Value;
 use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
-use tenure_server::bodies::StatusBody;
+use tenure_server::bodies::{ConfigBody, GroupBody, GroupsBody, StatusBody, UsersBody};
 use tenure_server::token_key::{self, RotationStep};
 
 mod rotate;
@@ -137,7 +137,7 @@ async fn check_ready_for_rotation(
         }
     }
     if step == RotationStep::Drop {
-        match http::get(&args.service, "/v1/users").await {
+        match http::get::<UsersBody>(&args.service, "/v1/users").await {
             Ok(users) if args.lose_locks && has_api_keys(&users) => {
                 let outdated = outdated_server_message(name, &args.service).await;
                 obstacles.extend(outdated.or_else(|| locked_out_users_message(&users)));
@@ -190,9 +190,8 @@ async fn risks_to_locks(
     Ok(risks)
 }
 
-fn has_api_keys(users: &Value) -> bool {
-    let mut users = array_or_empty(&users["users"]).iter();
-    users.any(|user| !array_or_empty(&user["api_keys"]).is_empty())
+fn has_api_keys(users: &UsersBody) -> bool {
+    users.users.iter().any(|user| !user.api_keys.is_empty())
 }
 
 /// A server that lacks the keys `name` takes old API keys for current ones, and issues no others.
@@ -205,7 +204,7 @@ async fn outdated_server_message(name: &str, service: &ServiceArgs) -> Option<St
     ))
 }
 
-fn locked_out_users_message(users: &Value) -> Option<String> {
+fn locked_out_users_message(users: &UsersBody) -> Option<String> {
     let names = users_with_old_api_keys(users).join(", ");
     (!names.is_empty()).then(|| {
         format!("these users need new API keys: {names}. Run `tenure user key USER`, or remove a user who is not needed")
@@ -215,24 +214,18 @@ fn locked_out_users_message(users: &Value) -> Option<String> {
 /// The other started groups, which share the token key, with the HTTP addresses of their servers.
 async fn other_groups(service: &ServiceArgs) -> Result<Vec<(String, Vec<String>)>, Exit> {
     // Servers of earlier versions have no list of groups, and name none for their zones.
-    let config = http::fetch_shared_config(service, "/v1/config").await?;
-    if config["zones"][0]["group"].is_null() {
+    let config: ConfigBody = http::fetch_shared_config(service, "/v1/config").await?;
+    if config
+        .zones
+        .first()
+        .is_none_or(|zone| zone.settings.group.is_none())
+    {
         return Ok(Vec::new());
     }
-    let answer = http::fetch_shared_config(service, "/v1/groups").await?;
-    let others = array_or_empty(&answer["groups"])
-        .iter()
-        .filter(|it| it["own"] != true && it["state"] == "started");
-    let with_addresses =
-        others.map(|group| (safe_json_text(&group["name"]), group_addresses(group)));
-    Ok(with_addresses
-        .filter(|(_, addresses)| !addresses.is_empty())
-        .collect())
-}
-
-fn group_addresses(group: &Value) -> Vec<String> {
-    let servers = array_or_empty(&group["servers"]).iter();
-    Vec::from_iter(servers.map(|it| str_or_empty(&it["http"]).to_owned()))
+    let GroupsBody { mut groups, .. } = http::fetch_shared_config(service, "/v1/groups").await?;
+    groups.retain(|group| !group.own && group.state == "started" && !group.servers.is_empty());
+    let with_addresses = |group: &GroupBody| (safe_text(&group.name), http_addresses(group));
+    Ok(groups.iter().map(with_addresses).collect())
 }
 
 /// Why the servers of a cluster are not ready for this step.
@@ -305,14 +298,13 @@ fn old_locks_blocker(id: u64, status: &StatusBody) -> Option<String> {
 }
 
 /// The users who have API keys, but none that names the new authority.
-fn users_with_old_api_keys(users: &Value) -> Vec<&str> {
-    let users = array_or_empty(&users["users"]).iter();
-    let users = users.filter(|user| {
-        let keys = array_or_empty(&user["api_keys"]).iter();
-        let mut valid = keys.filter(|key| key["remaining_ms"] != 0).peekable();
-        valid.peek().is_some() && valid.all(|key| key["old"] == true)
+fn users_with_old_api_keys<'a>(users: &'a UsersBody) -> Vec<&'a str> {
+    let users = users.users.iter().filter(|user| {
+        let keys = user.api_keys.iter();
+        let mut valid = keys.filter(|key| key.remaining_ms != 0).peekable();
+        valid.peek().is_some() && valid.all(|key| key.old)
     });
-    users.filter_map(|user| user["user"].as_str()).collect()
+    users.map(|user| &*user.user).collect()
 }
 
 #[cfg(test)]
@@ -353,9 +345,10 @@ mod tests {
             { "user": "ann", "api_keys": keys(true, 7) },
             { "user": "bob", "api_keys": keys(false, 7) },
             { "user": "cid", "api_keys": keys(true, 0) },
-            { "user": "dan", "api_keys": [{ "old": true }, { "old": false }] },
+            { "user": "dan", "api_keys": [{ "old": true, "remaining_ms": 7 }, { "remaining_ms": 7 }] },
             { "user": "ops*", "api_keys": [] },
         ]});
+        let users = serde_json::from_value(users).expect("they are users");
         assert_eq!(users_with_old_api_keys(&users), ["ann"]);
     }
 

@@ -4,11 +4,12 @@
 use crate::args::ServiceArgs;
 use crate::commands::lock::exit_timeout::enforce_exit_timeout;
 use crate::connect::cluster_status::ClusterState;
+use crate::connect::http::Api;
 use crate::connect::native_client::connect_client;
+use crate::connect::route::Route;
 use crate::connect::{credentials, http};
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
-use crate::output::response_reader::read_body;
 use clap::Args;
 use render::{ClusterSample, LockRow, TopView};
 use screen::{Screen, UserAction};
@@ -53,7 +54,7 @@ pub(crate) async fn run(top: &TopArgs) -> Result<(), Exit> {
         addresses: http::sort_responsive_first(credentials::dialer(), &addresses, until).await,
         is_behind_balancer: None,
         may_read_servers: true,
-        locks: http::zone_path(&top.service, "locks").await,
+        locks: Route::own_zone(&top.service).await.segment("locks"),
         client: connect_client(&top.service)?,
     };
     if top.once || !io::stdout().is_terminal() {
@@ -122,7 +123,7 @@ struct ClusterSampler {
     /// False after a refusal. The servers log each one, so the request is not repeated.
     may_read_servers: bool,
     /// The path of the zone's locks.
-    locks: String,
+    locks: Route,
     client: Client,
 }
 
@@ -134,15 +135,18 @@ impl ClusterSampler {
         let limit = usize::from(lines).clamp(1, PAGE_MAX);
         // Without a leader, one server reports its last known state, with the times as of then.
         let stale = servers.as_ref().is_some_and(|it| it.leader().is_none());
-        let locks = &self.locks;
-        let query = format!("{locks}?sort=waiting%28%29&limit={limit}&stale={stale}");
-        let get = async |query: &str| http::get_from_any(&self.addresses, TIMEOUT, query).await;
-        let page = match get(&format!("{query}&reserved=true")).await {
+        let route = self
+            .locks
+            .clone()
+            .field("sort", "waiting()")
+            .field("limit", limit)
+            .field("stale", stale);
+        let mut api = Api::at(&self.addresses, TIMEOUT);
+        let LocksBody { locks, .. } = match api.get(route.clone().field("reserved", true)).await {
             // Servers of version 0.1 do not know this parameter.
-            Err(exit) if exit.code == Code::Usage => get(&query).await?,
+            Err(exit) if exit.code == Code::Usage => api.get(route).await?,
             page => page?,
         };
-        let locks = read_body::<LocksBody>(&page)?.locks;
         Ok(ClusterSample {
             locks: locks.iter().map(LockRow::new).collect(),
             queues: if stale {

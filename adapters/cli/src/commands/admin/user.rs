@@ -5,13 +5,13 @@ use crate::commands::admin::config::fetch_and_print_config;
 use crate::commands::admin::config_change::{
     format_config_change, print_config_change, send_config_change,
 };
-use crate::connect::http::{self, percent_encode};
+use crate::connect::http;
+use crate::connect::route::Route;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
-use crate::output::response_reader::{array_or_empty, str_or_empty};
+use crate::output::response_reader::{Document, read_body};
 use clap::{Args, Subcommand};
-use serde_json::Value;
 use single_key::parse_key_id;
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -20,6 +20,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tenure_client::codes;
 use tenure_core::config::{TrustRuleId, Verb};
+use tenure_server::bodies::{MarkBody, NewKeyBody, UserBody, UsersBody};
 use tenure_server::console::shell_quote;
 
 pub(crate) use explain_rights::explain;
@@ -198,8 +199,8 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             service,
         } => {
             let form = only.then_some(("only", "true"));
-            let path = format!("{}:key", user_url_path(name));
-            issue_and_print_api_key(&path, form.into_iter().collect(), key, service).await
+            let route = Route::user(name).verb("key");
+            issue_and_print_api_key(route, form.into_iter().collect(), key, service).await
         }
         UserCommand::ExtendKey { id, ttl, service } => single_key::extend(id, *ttl, service).await,
         UserCommand::RmKey { id, service } => single_key::remove(id, service).await,
@@ -223,10 +224,6 @@ pub(crate) async fn run(verb: &UserCommand) -> Result<(), Exit> {
             change_right(given, "disallow", &[]).await
         }
     }
-}
-
-fn user_url_path(name: &str) -> String {
-    format!("/v1/users/{}", percent_encode(name))
 }
 
 /// Some rights apply to all zones.
@@ -268,14 +265,14 @@ async fn change_right(
     verb: &str,
     limits: &[(&str, &Option<String>)],
 ) -> Result<(), Exit> {
-    let path = format!("{}:{verb}", user_url_path(&of.name));
+    let route = Route::user(&of.name).verb(verb);
     let zone = zone_of_rights(std::slice::from_ref(&of.right), &of.service).await;
     let mut form = right_form_fields(&of.right, &zone);
     for (name, limit) in limits {
         form.extend(limit.as_deref().map(|limit| (*name, limit)));
     }
-    let changed = send_config_change("POST", &path, form, None, &of.service).await;
-    let change = format_config_change(&changed.map_err(|mut exit| {
+    let changed = send_config_change("POST", route, form, None, &of.service).await;
+    let changed = changed.map_err(|mut exit| {
         let is_missing = verb == "disallow" && exit.is(codes::CONFIG_UNFIT);
         if is_missing && !["", "default"].contains(&zone.as_str()) {
             let zone = terminal_safe_text(&zone);
@@ -283,7 +280,8 @@ async fn change_right(
                 &format!("; it was sought in the zone {zone}: name another with --zone");
         }
         exit
-    })?);
+    })?;
+    let change = format_config_change(&changed);
     let (name, right) = (terminal_safe_text(&of.name), terminal_safe_text(&of.right));
     print::print_line(format!("{change}   {verb}ed for {name}: {right}"))
 }
@@ -295,10 +293,16 @@ async fn allow_extra_rights(
     zone: &str,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
-    let path = format!("{}:allow", user_url_path(name));
+    let route = Route::user(name).verb("allow");
     for right in rights {
-        if let Err(mut exit) =
-            send_config_change("POST", &path, right_form_fields(right, zone), None, service).await
+        if let Err(mut exit) = send_config_change(
+            "POST",
+            route.clone(),
+            right_form_fields(right, zone),
+            None,
+            service,
+        )
+        .await
         {
             exit.message = format!(
                 "user {name} was added, but without '{}' and the permissions after it; add them with `tenure user allow`: {exit}",
@@ -317,14 +321,11 @@ async fn warn_if_unknown_user(of: &RightArgs) {
     if name.ends_with('*') || name.starts_with("cert:") {
         return;
     }
-    let has_key = |user: &Value| {
-        user["user"] == name
-            && ["api_keys", "trust_rules"]
-                .iter()
-                .any(|it| !array_or_empty(&user[it]).is_empty())
+    let has_key = |user: &UserBody| {
+        user.user == name && !(user.api_keys.is_empty() && user.trust_rules.is_empty())
     };
-    if let Ok(users) = http::get(&of.service, "/v1/users").await
-        && !array_or_empty(&users["users"]).iter().any(has_key)
+    if let Ok(UsersBody { users, .. }) = http::get(&of.service, "/v1/users").await
+        && !users.iter().any(has_key)
     {
         eprintln!(
             "tenure: warning: there is no user {name}. Add it with `tenure user add {}`, or undo a typing error with `tenure user rm {}`",
@@ -335,7 +336,7 @@ async fn warn_if_unknown_user(of: &RightArgs) {
 }
 
 async fn issue_and_print_api_key(
-    path: &str,
+    route: impl Into<Route>,
     mut form: Vec<(&str, &str)>,
     key: &NewApiKeyArgs,
     service: &ServiceArgs,
@@ -343,12 +344,13 @@ async fn issue_and_print_api_key(
     let ttl = key.ttl.map(|ttl| format!("{}ms", ttl.as_millis()));
     form.extend(ttl.as_deref().map(|ttl| ("ttl", ttl)));
     form.extend(key.cert.is_some().then_some(("certificate", "true")));
-    let added = send_config_change("POST", path, form, None, service);
+    let added = send_config_change("POST", route, form, None, service);
     let added = match &key.cert {
         Some(file) => save_certificate(file, added).await?,
         None => added.await?,
     };
-    if added["old"] == true {
+    let issued: NewKeyBody = read_body(&added.json)?;
+    if issued.old {
         eprintln!(
             "tenure: some servers still sign with the old token key, so this API key stops working when that key is dropped. \
              Create another one when `tenure doctor` asks for new API keys"
@@ -356,7 +358,7 @@ async fn issue_and_print_api_key(
     }
     match key.cert {
         Some(_) => print_config_change(&added),
-        None => print::print_line(str_or_empty(&added["api_key"])),
+        None => print::print_line(issued.api_key.unwrap_or_default()),
     }
 }
 
@@ -364,14 +366,15 @@ async fn issue_and_print_api_key(
 /// before the request is sent, so that a wrong path replaces no API key.
 async fn save_certificate(
     path: &Path,
-    added: impl Future<Output = Result<Value, Exit>>,
-) -> Result<Value, Exit> {
+    added: impl Future<Output = Result<Document<MarkBody>, Exit>>,
+) -> Result<Document<MarkBody>, Exit> {
     let system = Exit::with_subject(Code::System, path.display());
     let mut options = OpenOptions::new();
     let file = options.write(true).create_new(true).mode(0o600).open(path);
     let mut file = file.map_err(&system)?;
     let saved = added.await.and_then(|added| {
-        let written = file.write_all(str_or_empty(&added["certificate"]).as_bytes());
+        let NewKeyBody { certificate, .. } = read_body(&added.json)?;
+        let written = file.write_all(certificate.unwrap_or_default().as_bytes());
         written.and_then(|()| file.sync_all()).map_err(&system)?;
         Ok(added)
     });

@@ -5,28 +5,30 @@ use crate::commands::admin::config_change::{
     print_config_change, send_config_change, split_settings,
 };
 use crate::commands::admin::group_freezes::warn_of_frozen_groups;
-use crate::connect::http::{self, percent_encode};
+use crate::connect::http;
+use crate::connect::route::Route;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{self, OutputFormat};
-use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::response_reader::{Document, json_rows, safe_text, safe_text_or_empty};
 use crate::output::table::TablePrinter;
-use serde_json::Value;
 use std::io::IsTerminal as _;
 use tenure_client::codes;
 use tenure_core::config::HOME_NAME;
+use tenure_server::bodies::{ConfigBody, ZoneBody};
 
 pub(crate) async fn run_zone_command(zone: &ZoneArgs) -> Result<(), Exit> {
     let name = zone.name.as_str();
     let view = &zone.view;
     match (name, &*zone.settings) {
         ("ls" | "list", []) => {
-            let config = http::fetch_shared_config(&view.service, "/v1/config").await?;
+            let config: Document<ConfigBody> =
+                http::fetch_shared_config(&view.service, "/v1/config").await?;
             if has_groups(&config) {
                 warn_of_frozen_groups(&view.service).await;
             }
             match view.output {
-                OutputFormat::Json => print::print_lines(array_or_empty(&config["zones"])),
+                OutputFormat::Json => print::print_lines(json_rows(&config.json, "zones")),
                 OutputFormat::Table => print_zones(&config),
             }
         }
@@ -49,10 +51,10 @@ async fn change_zone(
     settings: &[String],
     zone: &ZoneArgs,
 ) -> Result<(), Exit> {
-    let path = format!("/v1/zones/{}", percent_encode(name));
+    let route = Route::zone(name);
     let form = split_settings(settings)?;
     let sets_state = form.iter().any(|(name, _)| *name == "state");
-    let changed = send_config_change(method, &path, form, zone.expect, &zone.view.service).await;
+    let changed = send_config_change(method, route, form, zone.expect, &zone.view.service).await;
     let changed = changed.map_err(|mut exit| {
         // The usual advice would create the zone in which the user works.
         if exit.is(codes::UNKNOWN_ZONE) {
@@ -71,51 +73,48 @@ async fn change_zone(
     }
 }
 
-pub(super) fn print_zones(config: &Value) -> Result<(), Exit> {
+pub(super) fn print_zones(config: &ConfigBody) -> Result<(), Exit> {
     const COLUMNS: [&str; 7] = [
         "ZONE", "LOCKS", "TICKETS", "SESSIONS", "STATE", "RATE", "GROUP",
     ];
-    let zones = array_or_empty(&config["zones"]);
-    let rows = zones.iter().map(zone_row);
+    let rows = config.zones.iter().map(zone_row);
     match has_groups(config) {
         true => TablePrinter::new(COLUMNS).print_page(rows),
         false => TablePrinter::new(without_group(COLUMNS)).print_page(rows.map(without_group)),
     }
 }
 
-fn has_groups(config: &Value) -> bool {
-    let zones = array_or_empty(&config["zones"]);
-    zones.iter().any(|zone| zone["group"].is_string())
+fn has_groups(config: &ConfigBody) -> bool {
+    config
+        .zones
+        .iter()
+        .any(|zone| zone.settings.group.is_some())
 }
 
 fn without_group<T>([name, locks, tickets, sessions, state, rate, _]: [T; 7]) -> [T; 6] {
     [name, locks, tickets, sessions, state, rate]
 }
 
-fn zone_row(zone: &Value) -> [String; 7] {
-    let bound = |name: &str| {
-        let bound = zone[name].as_u64();
-        bound.map_or_else(|| "none".to_owned(), |bound| bound.to_string())
-    };
-    let state = zone["state"].as_str().unwrap_or("open").to_owned();
+fn zone_row(ZoneBody { settings, used }: &ZoneBody) -> [String; 7] {
+    let group = settings.group.as_deref();
     // Only the group that serves a zone knows what it uses. Scripts read the quota alone.
-    let shows_use = std::io::stdout().is_terminal()
-        && zone["group"]
-            .as_str()
-            .is_none_or(|group| group == HOME_NAME);
-    let quota = |name: &str| match zone["used"][name].as_u64().filter(|_| shows_use) {
-        Some(used) if zone[name].is_null() => format!("{used}, no quota"),
-        Some(used) => format!("{used} of {}", bound(name)),
-        None => bound(name),
+    let shows_use = std::io::stdout().is_terminal() && group.is_none_or(|group| group == HOME_NAME);
+    let used = used.as_ref().filter(|_| shows_use);
+    let format_quota = |used: Option<u64>, quota: Option<u64>| match (used, quota) {
+        (Some(used), Some(quota)) => format!("{used} of {quota}"),
+        (Some(used), None) => format!("{used}, no quota"),
+        (None, Some(quota)) => quota.to_string(),
+        (None, None) => "none".to_owned(),
     };
-    let [locks, tickets, sessions] = ["locks", "tickets", "sessions"].map(quota);
     [
-        safe_json_text(&zone["name"]),
-        locks,
-        tickets,
-        sessions,
-        state,
-        bound("rate"),
-        safe_json_text(&zone["group"]),
+        safe_text(&settings.name),
+        format_quota(used.map(|used| used.locks), settings.quota.locks),
+        format_quota(used.map(|used| used.tickets), settings.quota.tickets),
+        format_quota(used.map(|used| used.sessions), settings.quota.sessions),
+        settings.state.as_deref().unwrap_or("open").to_owned(),
+        settings
+            .rate
+            .map_or_else(|| "none".to_owned(), |rate| rate.to_string()),
+        safe_text_or_empty(group),
     ]
 }

@@ -3,9 +3,10 @@
 use crate::args::{AcquireArgs, ServiceArgs, Ttl};
 use crate::commands::claim::acquire::build_acquire_request;
 use crate::connect::all_zones::ALL_ZONES;
-use crate::connect::http::percent_encode;
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
-use crate::connect::waiting_claims::{WaitingClaim, visible_zones, visit_waiting_claims};
+use crate::connect::waiting_claims::{
+    WaitingClaim, describe_target, visible_zones, visit_waiting_claims,
+};
 use crate::output::client_errors::not_acquired_error;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
@@ -64,7 +65,6 @@ pub(super) async fn book_when_free(args: &AcquireArgs) -> Result<(), Exit> {
 /// Reminds an owner of its waiting bookings, which would otherwise begin unseen. Only HTTP lists them, so this says
 /// nothing if its port is out of reach, or if the servers predate version 0.6.
 pub(crate) async fn mention_waiting_bookings(service: &ServiceArgs, owner: &str) {
-    let query = format!("&booked_by={}", percent_encode(owner));
     let mention_all = async {
         let is_for_all = service.zone() == ALL_ZONES;
         let zones = match is_for_all {
@@ -73,7 +73,7 @@ pub(crate) async fn mention_waiting_bookings(service: &ServiceArgs, owner: &str)
         };
         for zone in zones {
             let mention = |booking| mention_booking(&booking, Some(&*zone).filter(|_| is_for_all));
-            visit_waiting_claims(service, &zone, &query, mention).await?;
+            visit_waiting_claims(service, &zone, Some(owner), mention).await?;
         }
         Ok::<_, Exit>(())
     };
@@ -84,10 +84,10 @@ fn mention_booking(booking: &WaitingClaim, zone: Option<&str>) {
     let option = zone.map(|name| format!(" --zone {}", terminal_safe_text(name)));
     eprintln!(
         "tenure: a booking of {} waits for {}, at position {}. To cancel it: tenure cancel {}{}",
-        terminal_safe_text(&booking.owner),
-        booking.describe_target(),
-        booking.position,
-        terminal_safe_text(&booking.ticket),
+        terminal_safe_text(&*booking.owner),
+        describe_target(booking),
+        booking.claim.position,
+        terminal_safe_text(&booking.claim.waiter.ticket),
         option.unwrap_or_default()
     );
 }

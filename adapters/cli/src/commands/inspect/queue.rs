@@ -2,21 +2,20 @@
 
 use crate::args::{ServiceOutputArgs, parse_lock_prefix};
 use crate::commands::inspect::client_table::{CUT, format_session_locks, print_all_pages};
-use crate::connect::http::percent_encode;
 use crate::connect::native_client::{NOTICE_DELAY, connect_client};
 use crate::output::blockers::rows_have_users;
-use crate::output::duration::format_optional_duration;
+use crate::output::duration::{format_duration, format_optional_duration};
 use crate::output::exit::Exit;
-use crate::output::lock_view::format_json_holder;
-use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::lock_view::format_holder_names;
+use crate::output::response_reader::safe_text;
 use crate::output::text::join_with;
 use clap::Args;
-use serde_json::Value;
 use std::collections::BTreeSet;
 use tenure_client::{Key, Paging};
 use tenure_core::base::limits::BLOCKERS_SHOWN_MAX;
 use tenure_core::protocol::key::{KeyKind, check_limit_or_queue_name};
 use tenure_rt::clock;
+use tenure_server::bodies::BlockedBody;
 
 /// The arguments of `queue`.
 #[derive(Debug, Args)]
@@ -30,35 +29,9 @@ pub(crate) struct QueueArgs {
 
 /// Lists the claims, the oldest first.
 pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
-    let head = ["TICKET", "WAITS", "CLIENT", "LOCKS", "BLOCKED BY"];
-    let name = match rows_have_users() {
-        true => format_json_holder,
-        false => |claim: &Value| safe_json_text(&claim["holder"]),
-    };
-    let row = |one: &Value| {
-        let id = safe_json_text(&one["ticket"]);
-        let waits = format_optional_duration(one["waiting_ms"].as_u64());
-        let by = array_or_empty(&one["blocked_by"]);
-        let names: BTreeSet<String> = by.iter().map(name).collect();
-        let more = (by.len() >= BLOCKERS_SHOWN_MAX).then(|| CUT.to_owned());
-        let by = join_with(names.into_iter().chain(more), ", ");
-        let by = join_with(
-            format_wait_target(one)
-                .into_iter()
-                .chain(Some(by).filter(|by| !by.is_empty())),
-            ": ",
-        );
-        let locks = match rows_have_users() && one["labels"].is_string() {
-            true => format!("pool {}", safe_json_text(&one["labels"])),
-            false => format_session_locks(one),
-        };
-        [id, waits, name(one), locks, by]
-    };
     // Even an empty prefix selects only paths, and no locks on pairs.
-    let filter = match queue.prefix.as_str() {
-        "" => String::new(),
-        prefix => format!("prefix={}", percent_encode(prefix)),
-    };
+    let prefix = Some(queue.prefix.clone()).filter(|prefix| !prefix.is_empty());
+    let filter = [("prefix", prefix)];
     if rows_have_users() {
         let head = [
             "TICKET",
@@ -69,46 +42,76 @@ pub(crate) async fn list_waiting_claims(queue: &QueueArgs) -> Result<(), Exit> {
             "LOCKS",
             "BLOCKED BY",
         ];
-        let full_row = |one: &Value| {
-            let [id, waits, client, locks, by] = row(one);
-            let start = format_optional_duration(one["earliest_start_ms"].as_u64());
-            [
-                id,
-                one["position"].to_string(),
-                waits,
-                start,
-                client,
-                locks,
-                by,
-            ]
-        };
         print_all_pages("tickets", &filter, &queue.view, head, full_row).await?;
     } else {
-        print_all_pages("tickets", &filter, &queue.view, head, row).await?;
+        let head = ["TICKET", "WAITS", "CLIENT", "LOCKS", "BLOCKED BY"];
+        print_all_pages("tickets", &filter, &queue.view, head, short_row).await?;
     }
     print_work_queue_hint(queue).await
 }
 
+/// The columns that scripts read.
+fn short_row(waiting: &BlockedBody) -> [String; 5] {
+    let waiter = &waiting.claim.waiter;
+    let locks = match &waiting.labels {
+        Some(labels) if rows_have_users() => format!("pool {}", safe_text(labels)),
+        _ => format_session_locks(&waiting.claim.locks),
+    };
+    [
+        safe_text(&waiter.ticket),
+        format_duration(waiter.waiting_ms),
+        format_client(&waiter.holder, &waiting.user, &waiting.owner),
+        locks,
+        format_obstacles(waiting),
+    ]
+}
+
+fn full_row(waiting: &BlockedBody) -> [String; 7] {
+    let [ticket, waits, client, locks, obstacles] = short_row(waiting);
+    let position = waiting.claim.position.to_string();
+    let start = format_optional_duration(waiting.earliest_start_ms);
+    [ticket, position, waits, start, client, locks, obstacles]
+}
+
+fn format_client(holder: &str, user: &str, owner: &str) -> String {
+    match rows_have_users() {
+        true => format_holder_names(holder.as_bytes(), user.as_bytes(), owner.as_bytes()),
+        false => safe_text(holder),
+    }
+}
+
+fn format_obstacles(waiting: &BlockedBody) -> String {
+    let blockers = waiting.blocked_by.iter();
+    let names =
+        BTreeSet::from_iter(blockers.map(|by| format_client(&by.holder, &by.user, &by.owner)));
+    let more = (waiting.blocked_by.len() >= BLOCKERS_SHOWN_MAX).then(|| CUT.to_owned());
+    let names = join_with(names.into_iter().chain(more), ", ");
+    match format_wait_target(waiting) {
+        Some(target) if names.is_empty() => target,
+        Some(target) => format!("{target}: {names}"),
+        None => names,
+    }
+}
+
 /// What a claim waits for, if that is not a lock.
-fn format_wait_target(ticket: &Value) -> Option<String> {
-    if ticket["tainted"] == true {
+fn format_wait_target(waiting: &BlockedBody) -> Option<String> {
+    if waiting.claim.waiter.tainted {
         return Some("a taint".to_owned());
     }
-    for (field, words) in [("set_aside", "set aside"), ("kept_for", "an earlier claim")] {
-        if ticket[field].is_string() {
-            return Some(format!("{words} ({})", safe_json_text(&ticket[field])));
-        }
+    if let Some(reason) = &waiting.set_aside {
+        return Some(format!("set aside ({})", safe_text(reason)));
     }
-    let limit = &ticket["limit"];
-    if limit.is_object() {
-        let (name, used, max) = (
-            safe_json_text(&limit["name"]),
-            &limit["used"],
-            &limit["max"],
-        );
-        return Some(format!("limit {name} ({used} of {max} in use)"));
+    if let Some(holder) = &waiting.kept_for {
+        return Some(format!("an earlier claim ({})", safe_text(holder)));
     }
-    let key = Key::from_text(ticket["locks"][0].as_str()?).ok()?;
+    if let Some(limit) = &waiting.limit {
+        let name = safe_text(&limit.name);
+        return Some(format!(
+            "limit {name} ({} of {} in use)",
+            limit.used, limit.max
+        ));
+    }
+    let key = Key::from_text(waiting.claim.locks.first()?).ok()?;
     (key.kind() == KeyKind::Workers).then(|| format!("no item is ready in {}", key.queue()))
 }
 

@@ -2,13 +2,12 @@
 
 use crate::args::{ServiceOutputArgs, selector_parser};
 use crate::commands::inspect::client_table::{format_session_locks, print_all_pages};
-use crate::connect::http::percent_encode;
-use crate::output::duration::format_optional_duration;
+use crate::output::duration::format_duration;
 use crate::output::exit::Exit;
-use crate::output::response_reader::safe_json_text;
+use crate::output::response_reader::safe_text;
 use clap::Args;
-use serde_json::Value;
 use tenure_client::Selector;
+use tenure_server::bodies::SessionBody;
 
 /// The arguments of `sessions`.
 #[derive(Debug, Args)]
@@ -25,21 +24,20 @@ pub(crate) struct SessionsArgs {
 
 pub(crate) async fn list_sessions(sessions: &SessionsArgs) -> Result<(), Exit> {
     let head = ["SESSION", "LEFT", "CLIENT", "LOCKS"];
-    let row = |one: &Value| {
-        let (id, left) = (
-            safe_json_text(&one["session"]),
-            format_optional_duration(one["remaining_ms"].as_u64()),
-        );
+    let row = |session: &SessionBody| {
         [
-            id,
-            left,
-            safe_json_text(&one["identifier"]),
-            format_session_locks(one),
+            safe_text(&session.session),
+            format_duration(session.remaining_ms),
+            safe_text(&session.identifier),
+            format_session_locks(&session.locks),
         ]
     };
-    let mut filter = format!("prefix={}", percent_encode(&sessions.prefix));
-    if let Some(selector) = &sessions.selector {
-        filter += &format!("&selector={}", percent_encode(&selector.to_string()));
-    }
+    let filter = [
+        ("prefix", Some(sessions.prefix.clone())),
+        (
+            "selector",
+            sessions.selector.as_ref().map(ToString::to_string),
+        ),
+    ];
     print_all_pages("sessions", &filter, &sessions.view, head, row).await
 }

@@ -1,12 +1,12 @@
 //! `show`: the holders and the queue of one lock.
 
 use crate::args::ShowArgs;
-use crate::connect::http::{self, percent_encode};
+use crate::connect::http;
 use crate::connect::native_client::{NOTICE_DELAY, await_with_slow_notice, connect_client};
+use crate::connect::route::Route;
 use crate::output::exit::Exit;
 use crate::output::lock_view;
 use crate::output::print::{self, OutputFormat};
-use crate::output::response_reader::read_body;
 use tenure_rt::clock;
 use tenure_server::bodies::LockBody;
 
@@ -35,8 +35,9 @@ pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
 /// Only HTTP has the users and owners of waiters. If its port is out of reach, they are left out.
 async fn fetch_details(show: &ShowArgs) -> Option<LockBody<'static>> {
     let service = &show.view.service;
-    let name = percent_encode(&show.name.to_string());
-    let path = format!("locks/{name}?stale={}", show.freshness.stale);
-    let path = http::zone_path(service, &path).await;
-    read_body(&http::get(service, &path).await.ok()?).ok()
+    let locks = Route::own_zone(service).await.segment("locks");
+    let route = locks
+        .segment(&show.name.to_string())
+        .field("stale", show.freshness.stale);
+    http::get(service, route).await.ok()
 }

@@ -2,7 +2,7 @@
 
 use super::callback::Callback;
 use super::{LOGIN_PATH, LoginServers, only_key, variable};
-use crate::connect::http::{HttpRequest, percent_encode};
+use crate::connect::http::HttpRequest;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::response_reader::read_body;
@@ -14,6 +14,7 @@ use std::os::unix::process::CommandExt as _;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use tenure_server::bodies::{ProviderBody, ProvidersBody, SignedKeyBody};
+use tenure_server::client::percent_encode;
 
 /// The hosts of the redirect address. RFC 8252 prefers the first, but the portal of Entra ID takes only the second.
 const REDIRECT_HOSTS: [&str; 2] = ["127.0.0.1", "localhost"];

@@ -18,7 +18,7 @@ use tenure_core::wire::codes;
 
 documents! {
     /// The version that a change has made.
-    struct MarkBody of(mark: ConfigVersion) {
+    pub struct MarkBody of(mark: ConfigVersion) {
         change: u64 = mark.change.get(),
         hash: String = format_config_hash(mark),
     }

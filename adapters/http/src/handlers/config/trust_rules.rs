@@ -34,7 +34,7 @@ documents! {
     }
 
     /// A trust rule that was added or updated.
-    struct NewTrustRuleBody of(mark: ConfigVersion, rule: TrustRuleId) {
+    pub struct NewTrustRuleBody of(mark: ConfigVersion, rule: TrustRuleId) {
         change: u64 = mark.change.get(),
         hash: String = format_config_hash(mark),
         id: String = rule.to_string(),

@@ -25,7 +25,7 @@ mod cursor;
 pub(crate) mod deletion;
 pub(crate) mod extract;
 pub(crate) mod grants;
-mod reader;
+pub(crate) mod reader;
 mod selection;
 pub(crate) mod statistics;
 pub(crate) mod waits;
@@ -49,8 +49,8 @@ documents! {
     }
 
     /// A past event of a lock or an item, or a change of a limit or of the configuration.
-    struct PastEventBody<'a> of(record: &HistoryRecord<'a>, of_lock: Option<RecordedLockEvent>, now: TimeOfDay) {
-        event: &'static str = record.event.name(),
+    pub struct PastEventBody<'a> of(record: &HistoryRecord<'a>, of_lock: Option<RecordedLockEvent>, now: TimeOfDay) {
+        event: Cow<'static, str> = record.event.name().into(),
         /// The time by the leader's clock, in UTC.
         time: String = format_time(record.time),
         age_ms: u64 = millis(now.since(record.time)),
@@ -70,7 +70,7 @@ documents! {
         /// For an event of a worker's grant: the number of the attempt.
         attempt?: Option<u32> = of_lock.and_then(|it| Some(it.details.attempt?.number)),
         /// For the end of a wait or a grant: how it ended.
-        outcome?: Option<&'static str> = of_lock.and_then(|it| Some(it.outcome()?.name())),
+        outcome?: Option<Cow<'static, str>> = of_lock.and_then(|it| Some(it.outcome()?.name())).map(Cow::from),
         /// For `granted` and `left`: how long the claim waited.
         waited_ms?: Option<u64> = of_lock
             .filter(|it| matches!(it.kind, LockEventKind::Granted | LockEventKind::Left))

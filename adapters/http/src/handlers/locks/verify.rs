@@ -18,7 +18,7 @@ requests! {
 
 documents! {
     /// Whether a grant holds.
-    struct VerifiedBody<'a> of(verdict: &'a Verdict, receipt: Option<String>) {
+    pub struct VerifiedBody<'a> of(verdict: &'a Verdict, receipt: Option<String>) {
         lock: String = verdict.key.to_string(),
         /// The fence of the grant. 0 if an `owner` holds none.
         fence: u64 = verdict.fence.get(),
@@ -31,7 +31,7 @@ documents! {
         receipt?: Option<String>,
     }
 
-    struct ByBody<'a> of(held: &'a HolderView) {
+    pub struct ByBody<'a> of(held: &'a HolderView) {
         holder: Cow<'a, str> = utf8_lossy(&held.holder),
         #[serde(flatten)]
         mode: ModeBody = ModeBody::from_mode(held.mode),

@@ -5,10 +5,11 @@ use super::state::{Fields, Item, NONE, State, label_fields};
 use super::trust;
 use super::values::{SETTINGS, format_lock, normalize};
 use crate::commands::admin::user::trust::rule_of_body;
+use crate::connect::all_zones::InZone;
+use crate::connect::route::Route;
 use crate::output::exit::Exit;
-use crate::output::response_reader::{array_or_empty, read_body, str_or_empty};
 use jiff::{Timestamp, Unit};
-use serde_json::Value;
+use serde::de::IgnoredAny;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_client::codes;
@@ -17,7 +18,10 @@ use tenure_core::config::{HOME_NAME, Verb};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::tags::Tags;
 use tenure_rt::clock;
-use tenure_server::bodies::{BoundBody, UsersBody};
+use tenure_server::bodies::{
+    BoundBody, ConfigBody, GroupBody, GroupsBody, LimitBody, LockBody, MeBody, StatusBody,
+    UserBody, UsersBody, ZoneSettingsBody,
+};
 
 pub(super) struct Cluster {
     state: State,
@@ -28,8 +32,8 @@ pub(super) struct Cluster {
     byte_bound: BoundBody,
     /// The authorities whose API keys work. During a rotation, servers of version 0.5 name none.
     authorities: Vec<String>,
-    config: Value,
-    groups: Value,
+    config: ConfigBody<'static>,
+    groups: Vec<GroupBody<'static>>,
     caller: Option<String>,
     /// The server's clock at `read_at`. That of an operator's machine is wrong more often.
     time: Timestamp,
@@ -39,24 +43,28 @@ pub(super) struct Cluster {
 impl Cluster {
     pub(super) async fn read(connection: &mut Connection) -> Result<Self, Exit> {
         // First, so that its version is not newer than anything else.
-        let config = connection.get("/v1/config").await?;
-        let users = match connection.get("/v1/users?for_import=true").await {
+        let config: ConfigBody = connection.get("/v1/config").await?;
+        let for_import = Route::new("/v1/users").field("for_import", true);
+        let import: UsersBody = match connection.get(for_import).await {
             Err(exit) if exit.is(codes::UNKNOWN_FIELD) => {
                 return Err(Exit::config("this needs level 6: upgrade all servers"));
             }
             users => users?,
         };
-        let clock_ms = read_body(&connection.get("/v1/server").await?["clock_ms"])?;
-        let import: UsersBody<'_> = read_body(&users)?;
-        let bytes = array_or_empty(&users["bounds"])
-            .iter()
-            .find(|it| it["name"] == "bytes");
+        let status: StatusBody = connection.get("/v1/server").await?;
+        let clock_ms = i64::try_from(status.clock_ms).map_err(Exit::refused)?;
+        let byte_bound = import
+            .bounds
+            .into_iter()
+            .find(|bound| bound.name == "bytes");
         let mut cluster = Self {
-            byte_bound: read_body(bytes.unwrap_or(&Value::Null))?,
+            byte_bound: byte_bound.ok_or_else(|| {
+                Exit::refused("the server's answer lacks the size of the configuration")
+            })?,
             trust_rule_ids: BTreeMap::new(),
             time: Timestamp::from_millisecond(clock_ms).map_err(Exit::refused)?,
             read_at: clock::now(),
-            state: State::from([(Item::Settings, read_fields(&config, &SETTINGS)?)]),
+            state: State::from([(Item::Settings, setting_fields(&config)?)]),
             in_use: BTreeSet::new(),
             withdrawn_keys: import.withdrawn_keys.into_iter().collect(),
             authorities: import
@@ -64,36 +72,26 @@ impl Cluster {
                 .into_iter()
                 .chain(import.authorities)
                 .collect(),
-            groups: connection.get("/v1/groups").await?,
-            caller: read_body(&connection.get("/v1/me").await?["user"])?,
+            groups: connection.get::<GroupsBody>("/v1/groups").await?.groups,
+            caller: connection.get::<MeBody>("/v1/me").await?.user,
             config,
         };
-        for zone in array_or_empty(&cluster.config["zones"]) {
-            let item = Item::zone(str_or_empty(&zone["name"]));
-            let mut fields = read_fields(zone, item.quota_names())?;
-            let group = zone["group"].as_str().filter(|it| *it != HOME_NAME);
-            fields.extend(group.map(|it| ("group".into(), it.into())));
-            cluster.state.insert(item, fields);
+        for zone in &cluster.config.zones {
+            let item = Item::zone(&zone.settings.name);
+            cluster.state.insert(item, zone_fields(&zone.settings)?);
         }
-        for user in array_or_empty(&users["users"]) {
+        for user in &import.users {
             cluster.add_user(user)?;
         }
-        for limit in connection.list("all-zones", "limits", "").await? {
-            cluster.add_limit(&limit)?;
+        let all_zones = Route::new("/v1/all-zones");
+        for InZone { zone, row } in connection.list(all_zones.clone(), "limits").await? {
+            cluster.add_limit(zone, &row)?;
         }
-        for row in connection
-            .list("all-zones", "locks", "&reserved=true&labels=_pairs%3E0")
-            .await?
-        {
-            let key = Key::from_text(str_or_empty(&row["lock"])).map_err(Exit::refused)?;
-            let labels = Tags::from_text(str_or_empty(&row["written"]["labels"]));
-            let item = Item::Labels {
-                zone: read_body(&row["zone"])?,
-                lock: format_lock(&key),
-            };
-            cluster
-                .state
-                .insert(item, label_fields(&labels.map_err(Exit::refused)?));
+        let labelled = all_zones
+            .field("reserved", true)
+            .field("labels", "_pairs>0");
+        for InZone { zone, row } in connection.list(labelled, "locks").await? {
+            cluster.add_labels(zone, row)?;
         }
         Ok(cluster)
     }
@@ -107,54 +105,56 @@ impl Cluster {
         if !self.is_draining(zone) {
             return Ok(());
         }
-        let scope = format!("zones/{zone}");
-        let mut rows = connection.list(&scope, "locks", "&reserved=true").await?;
-        rows.retain(|lock| {
-            let data = ["value", "value_hex", "taints"].map(|it| &lock["written"][it]);
-            lock["state"] != "free" || !lock["gate"].is_null() || data != [&Value::Null; 3]
-        });
+        let with_reserved = Route::zone(zone).field("reserved", true);
+        let locks: Vec<LockBody> = connection.list(with_reserved, "locks").await?;
+        let mut is_in_use = locks.iter().any(has_more_than_labels);
         for name in ["sessions", "queues"] {
-            rows.extend(connection.list(&scope, name, "").await?);
+            let rows: Vec<IgnoredAny> = connection.list(Route::zone(zone), name).await?;
+            is_in_use |= !rows.is_empty();
         }
-        self.in_use.extend(rows.first().map(|_| Item::zone(zone)));
+        self.in_use.extend(is_in_use.then(|| Item::zone(zone)));
         Ok(())
     }
 
-    fn add_user(&mut self, body: &Value) -> Result<(), Exit> {
-        let user = str_or_empty(&body["user"]);
-        for right in array_or_empty(&body["rights"]) {
-            let [verb, locks, zone] = ["verb", "locks", "zone"].map(|it| str_or_empty(&right[it]));
+    fn add_user(&mut self, body: &UserBody) -> Result<(), Exit> {
+        let user = &*body.user;
+        for right in &body.rights {
+            let verb = &*right.verb;
             let is_in_zone = !Verb::named(verb).is_some_and(Verb::is_cluster_wide);
             let text = match is_in_zone {
-                true => format!("{verb} {locks}"),
+                true => format!("{verb} {}", right.locks),
                 false => verb.into(),
             };
             let item = Item::Permission {
                 user: user.into(),
-                zone: is_in_zone.then(|| zone.into()),
+                zone: is_in_zone.then(|| right.zone.to_string()),
                 text,
             };
-            let fields = read_fields(right, item.quota_names())?;
+            let fields = to_fields(&[
+                ("max_locks", to_text(right.max_locks)),
+                ("rate", to_text(right.rate)),
+            ])?;
             self.state.insert(item, fields);
         }
-        for body in array_or_empty(&body["trust_rules"]) {
-            let rule = rule_of_body(user, &read_body(body)?)?;
+        for body in &body.trust_rules {
+            let rule = rule_of_body(user, body)?;
             self.trust_rule_ids
-                .insert(trust::item_of(&rule), read_body(&body["id"])?);
+                .insert(trust::item_of(&rule), body.id.clone());
             self.state
                 .insert(trust::item_of(&rule), trust::fields_of(&rule));
         }
-        for key in array_or_empty(&body["api_keys"]) {
+        for key in &body.api_keys {
             // Servers report only the time left. Neither result depends on the moment of the request.
-            let expires = match Duration::from_millis(read_body(&key["remaining_ms"])?) {
+            let expires = match Duration::from_millis(key.remaining_ms) {
                 Duration::ZERO => Timestamp::UNIX_EPOCH,
                 left => (self.time + left)
                     .round(Unit::Minute)
                     .map_err(Exit::refused)?,
             };
+            let id = key.id.clone();
             let item = Item::Key {
                 user: user.into(),
-                id: read_body(&key["id"])?,
+                id: id.ok_or_else(|| Exit::refused("the server's answer lacks the ID of a key"))?,
             };
             self.state
                 .insert(item, [("expires".into(), expires.to_string())].into());
@@ -162,18 +162,28 @@ impl Cluster {
         Ok(())
     }
 
-    fn add_limit(&mut self, limit: &Value) -> Result<(), Exit> {
-        let name: String = read_body(&limit["name"])?;
-        let mut fields = read_fields(limit, &["max", "per"])?;
-        fields.entry("max".into()).or_insert(NONE.into());
-        fields.insert("group".into(), read_body(&limit["group"])?);
+    fn add_labels(&mut self, zone: String, lock: LockBody) -> Result<(), Exit> {
+        let key = Key::from_text(&lock.lock).map_err(Exit::refused)?;
+        let labels = lock.written.and_then(|written| written.labels);
+        let labels = Tags::from_text(&labels.unwrap_or_default()).map_err(Exit::refused)?;
+        let lock = format_lock(&key);
+        self.state
+            .insert(Item::Labels { zone, lock }, label_fields(&labels));
+        Ok(())
+    }
+
+    fn add_limit(&mut self, zone: String, limit: &LimitBody) -> Result<(), Exit> {
+        let name = limit.name.to_string();
         let is_override = name.contains('/');
-        fields.retain(|name, _| !is_override || name != "per");
-        let item = Item::Limit {
-            zone: read_body(&limit["zone"])?,
-            name,
-        };
-        if limit["used"] != 0 || limit["waiting"] != 0 {
+        let period = limit.per_ms.filter(|_| !is_override);
+        let mut fields = to_fields(&[
+            ("max", to_text(limit.max)),
+            ("per", period.map(millis_text)),
+        ])?;
+        fields.entry("max".into()).or_insert(NONE.into());
+        fields.insert("group".into(), limit.group.clone());
+        let item = Item::Limit { zone, name };
+        if limit.used != 0 || limit.waiting != 0 {
             self.in_use.extend(item.parent().filter(|_| is_override));
             self.in_use.insert(item.clone());
         }
@@ -199,8 +209,8 @@ impl Cluster {
     }
 
     /// The last change of the configuration.
-    pub(super) fn change(&self) -> Result<u64, Exit> {
-        read_body(&self.config["change"])
+    pub(super) const fn change(&self) -> u64 {
+        self.config.change
     }
 
     /// The user who runs this command, if that user depends on permissions.
@@ -208,19 +218,18 @@ impl Cluster {
         self.caller.as_deref().filter(|it| *it != "root")
     }
 
-    pub(super) fn member_count(&self) -> usize {
-        array_or_empty(&self.config["members"]).len()
+    pub(super) const fn member_count(&self) -> usize {
+        self.config.members.len()
     }
 
     pub(super) fn can_create_zone_in(&self, group: &str) -> bool {
-        let is_usable = |it: &Value| it["state"] != "invited" && it["state"] != "forgotten";
-        let mut groups = array_or_empty(&self.groups["groups"]).iter();
-        groups.any(|it| it["name"] == group && is_usable(it))
+        let mut named = self.groups.iter().filter(|known| known.name == group);
+        named.any(|known| known.state != "invited" && known.state != "forgotten")
     }
 
     pub(super) fn is_draining(&self, zone: &str) -> bool {
-        let mut zones = array_or_empty(&self.config["zones"]).iter();
-        zones.any(|it| it["name"] == zone && it["state"] == "draining")
+        let mut zones = self.config.zones.iter().map(|known| &known.settings);
+        zones.any(|known| known.name == zone && known.state.as_deref() == Some("draining"))
     }
 
     pub(super) fn is_in_use(&self, item: &Item) -> bool {
@@ -240,17 +249,60 @@ impl Cluster {
     }
 }
 
-/// Those of the fields `names` that an answer has. It has times as `NAME_ms`.
-fn read_fields(body: &Value, names: &[&str]) -> Result<Fields, Exit> {
+fn has_more_than_labels(lock: &LockBody) -> bool {
+    let has_data = lock.written.as_ref().is_some_and(|written| {
+        written.value.is_some() || written.value_hex.is_some() || written.taints.is_some()
+    });
+    lock.state != "free" || lock.gate.is_some() || has_data
+}
+
+fn setting_fields(config: &ConfigBody) -> Result<Fields, Exit> {
+    // The length fails to compile if a file can have a setting that is missing here.
+    let settings: [_; SETTINGS.len()] = [
+        (
+            "election_timeout",
+            config.election_timeout_ms.map(millis_text),
+        ),
+        ("history_age", Some(millis_text(config.history_age_ms))),
+        ("history_size", to_text(config.history_size)),
+        ("leader_location", Some(config.leader_location.to_string())),
+        ("members_min", Some(config.members_min.to_string())),
+        ("rights", Some(config.rights.to_string())),
+        ("tunnel", to_text(config.tunnel)),
+    ];
+    to_fields(&settings)
+}
+
+fn zone_fields(zone: &ZoneSettingsBody) -> Result<Fields, Exit> {
+    let mut fields = to_fields(&[
+        ("locks", to_text(zone.quota.locks)),
+        ("tickets", to_text(zone.quota.tickets)),
+        ("sessions", to_text(zone.quota.sessions)),
+        ("rate", to_text(zone.rate)),
+    ])?;
+    let group = zone.group.clone().filter(|group| group != HOME_NAME);
+    fields.extend(group.map(|group| ("group".into(), group)));
+    Ok(fields)
+}
+
+/// Those fields that have a value, in the spelling of a file.
+fn to_fields(values: &[(&str, Option<String>)]) -> Result<Fields, Exit> {
     let mut fields = Fields::new();
-    for &name in names {
-        let text = match (&body[name], &body[format!("{name}_ms")]) {
-            (Value::Null, Value::Null) => continue,
-            (Value::Null, ms) => format!("{ms}ms"),
-            (Value::String(text), _) => text.clone(),
-            (other, _) => other.to_string(),
-        };
-        fields.insert(name.into(), normalize(name, &text).map_err(Exit::refused)?);
+    for (name, value) in values {
+        if let Some(text) = value {
+            fields.insert(
+                (*name).into(),
+                normalize(name, text).map_err(Exit::refused)?,
+            );
+        }
     }
     Ok(fields)
+}
+
+fn to_text(value: Option<impl ToString>) -> Option<String> {
+    value.map(|value| value.to_string())
+}
+
+fn millis_text(ms: u64) -> String {
+    format!("{ms}ms")
 }

@@ -5,22 +5,26 @@ use super::connection::Connection;
 use super::plan::Step;
 use super::state::{Fields, Item, NONE, key_expiry};
 use crate::args::holder_name::operator_name;
-use crate::commands::admin::user::trust::{rule_form, rules_path};
+use crate::commands::admin::config_change::read_warnings;
+use crate::commands::admin::user::trust::{rule_form, rules_route};
 use crate::connect::credentials;
-use crate::connect::http::{HttpRequest, percent_encode};
+use crate::connect::request::Request;
+use crate::connect::route::Route;
 use crate::output::exit::{Code, Exit};
-use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
+use crate::output::response_reader::read_body;
 use crate::output::text::join_with;
+use serde_json::Value;
 use std::io::Write as _;
 use std::time::Duration;
 use tenure_rt::clock;
+use tenure_server::bodies::MarkBody;
 use tenure_server::console::progress::ProgressLine;
 use tenure_server::console::stderr_writer::StderrWriter;
 
 /// Requests to one route, one for each form.
 struct Requests {
     method: &'static str,
-    path: String,
+    route: Route,
     forms: Vec<Fields>,
 }
 
@@ -65,7 +69,7 @@ pub(super) async fn execute(
     connection: &mut Connection,
 ) -> Result<Executed, Exit> {
     let began = clock::now();
-    let mut change = cluster.change()?;
+    let mut change = cluster.change();
     let by = operator_name();
     let mut progress = ProgressLine::new_if_terminal();
     for (done, step) in steps.iter().enumerate() {
@@ -77,22 +81,17 @@ pub(super) async fn execute(
         for fields in &requests.forms {
             let mut form = borrow_pairs(fields);
             form.extend(is_config.then_some(("by", by.as_str())));
-            let request = HttpRequest {
-                method: requests.method,
-                form: &form,
-                expect: is_config.then_some(change),
-                ..HttpRequest::get(&requests.path)
-            };
-            let answer = connection.send(&request).await.map_err(|exit| Exit {
+            let expect = is_config.then_some(change);
+            let request = Request::change(requests.method, requests.route.clone(), &form, expect);
+            let answer: Value = connection.send(request).await.map_err(|exit| Exit {
                 message: format!("{}: {exit}", step.item),
                 ..exit
             })?;
             if is_config {
-                change = read_body(&answer["change"])?;
+                change = read_body::<MarkBody>(&answer)?.change;
             }
             if !may_outdate_warnings(step, &steps[done + 1..]) {
-                for warning in array_or_empty(&answer["warnings"]) {
-                    let warning = safe_json_text(warning);
+                for warning in read_warnings(&answer)? {
                     let line = format!("tenure: warning: {}: {warning}\n", step.item);
                     drop(StderrWriter.write_all(line.as_bytes())); // it erases the progress first
                 }
@@ -134,9 +133,9 @@ fn changed_fields(step: &Step<'_>) -> Fields {
 fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
     let mut form = changed_fields(step);
     let method = if step.new.is_some() { "PUT" } else { "DELETE" };
-    let requests = |method, path, forms| Requests {
+    let requests = |method, route, forms| Requests {
         method,
-        path,
+        route,
         forms,
     };
     match step.item {
@@ -148,19 +147,19 @@ fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
             // These need requests of their own. The first request creates the zone.
             let [group, rate] = ["group", "rate"].map(|it| Some([form.remove_entry(it)?].into()));
             let forms = [group, Some(form), rate].into_iter().flatten();
-            requests(method, format!("/v1/zones/{zone}"), forms.collect())
+            requests(method, Route::zone(zone), forms.collect())
         }
         Item::Limit { zone, name } => {
             let name = name.replace('/', "/overrides/");
-            let path = format!("/v1/zones/{zone}/limits/{name}");
-            requests(method, path, vec![step.new.cloned().unwrap_or_default()])
+            let route = Route::new(format!("/v1/zones/{zone}/limits/{name}"));
+            requests(method, route, vec![step.new.cloned().unwrap_or_default()])
         }
         Item::Labels { zone, lock } => {
             let post = |verb: &str, name: &str, labels: &Fields| {
-                let lock = percent_encode(lock);
-                let path = format!("/v1/zones/{zone}/locks/-:{verb}?name={lock}");
+                let locks = Route::zone(zone).segment("locks");
+                let route = locks.segment("-").verb(verb).field("name", lock);
                 let form = [(name.into(), join_with(labels.values(), ", "))];
-                requests("POST", path, vec![form.into()])
+                requests("POST", route, vec![form.into()])
             };
             let new = step.new.cloned().unwrap_or_default();
             let mut old = step.old.into_iter().flat_map(Fields::keys);
@@ -174,8 +173,8 @@ fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
             form.insert("right".into(), text.clone());
             form.extend(zone.clone().map(|it| ("zone".into(), it)));
             let verb = step.new.map_or("disallow", |_| "allow");
-            let path = format!("/v1/users/{}:{verb}", percent_encode(user));
-            requests("POST", path, vec![form])
+            let route = Route::user(user).verb(verb);
+            requests("POST", route, vec![form])
         }
         Item::Key { user, id } => {
             if let Some(key) = step.new {
@@ -183,13 +182,17 @@ fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
                 let ttl = format!("{}ms", ttl.as_millis().max(1));
                 form = [("user".into(), user.clone()), ("ttl".into(), ttl)].into();
             }
-            requests(method, format!("/v1/api-keys/{id}"), vec![form])
+            requests(method, Route::new("/v1/api-keys").segment(id), vec![form])
         }
         Item::Trust { user, tokens } => {
             let id = cluster.trust_rule_id(step.item);
             match step.new.map(|it| tokens.to_rule(user, it)) {
-                Some(rule) => requests("POST", rules_path(user), vec![rule_form(&rule)]),
-                None => requests(method, format!("/v1/trust-rules/{id}"), vec![form]),
+                Some(rule) => requests("POST", rules_route(user), vec![rule_form(&rule)]),
+                None => requests(
+                    method,
+                    Route::new("/v1/trust-rules").segment(id),
+                    vec![form],
+                ),
             }
         }
     }

@@ -25,7 +25,7 @@ pub(super) async fn set_again(
     for _ in 0..COMPARISONS_MAX {
         let cluster = Cluster::read(connection).await?;
         // A run that has changed the configuration after this one is the later one, and wins.
-        if cluster.change()? != last.change {
+        if cluster.change() != last.change {
             return Ok(());
         }
         let target = Target::decide(file, &cluster, prune)?;

@@ -5,12 +5,11 @@ use super::listed_hosts::check_listed_hosts;
 use super::{Check, alerts, other_groups};
 use crate::args::ServiceArgs;
 use crate::connect::cluster_status::ClusterState;
-use crate::connect::http::{self, HttpRequest};
+use crate::connect::http::{self, Api, HttpRequest};
 use crate::connect::probe::{self, EndpointAnswer};
+use crate::connect::route::Route;
 use crate::connect::{credentials, ingress};
 use crate::output::exit::{Code, Exit};
-use serde::Deserialize as _;
-use serde_json::Value;
 use std::net::SocketAddr;
 use std::time::Duration;
 use tenure_client::Servers;
@@ -24,8 +23,6 @@ use tenure_server::client::fetch_text;
 
 /// How long a query for the configuration or the locks may take.
 const TIMEOUT: Duration = Duration::from_secs(2);
-/// The query for the locks with the longest queues.
-const MOST_WAIT: &str = "locks?sort=waiting%28%29&limit=20";
 
 const GROUP: &str = "endpoints";
 
@@ -222,33 +219,26 @@ async fn collect_findings(
     });
     // Without a majority no server answers these queries. That is worse than any problem that they
     // could show.
-    let [config, locks, users] = match servers.leader() {
-        Some(_) => [
-            fetch_first_answer(&addresses, "/v1/config").await,
-            fetch_first_answer(&addresses, &http::zone_path(service, MOST_WAIT).await).await,
-            fetch_first_answer(&addresses, "/v1/users").await,
-        ],
-        None => [Value::Null, Value::Null, Value::Null],
-    };
-    let config = ConfigBody::deserialize(&config).unwrap_or_default();
-    let locks = LocksBody::deserialize(&locks).unwrap_or_default().locks;
-    let users = UsersBody::deserialize(&users).unwrap_or_default();
+    let mut config = ConfigBody::default();
+    let mut locks = LocksBody::default();
+    let mut users = UsersBody::default();
+    if servers.leader().is_some() {
+        let mut api = Api::at(&addresses, TIMEOUT);
+        config = api.get("/v1/config").await.unwrap_or_default();
+        let all_locks = Route::own_zone(service).await.segment("locks");
+        let most_awaited = all_locks.field("sort", "waiting()").field("limit", 20);
+        locks = api.get(most_awaited).await.unwrap_or_default();
+        users = api.get("/v1/users").await.unwrap_or_default();
+    }
     Ok(ClusterFindings {
         changed_addresses: find_changed_peer_addresses(&servers, &config).await,
         servers,
         elapsed: took,
         config,
-        locks,
+        locks: locks.locks,
         users: users.users,
         bounds: users.bounds,
     })
-}
-
-/// The first answer of a server. Null if none answers.
-async fn fetch_first_answer(addresses: &[String], path: &str) -> Value {
-    http::get_from_any(addresses, TIMEOUT, path)
-        .await
-        .unwrap_or_default()
 }
 
 /// Servers that listen for their peers at another address than the configuration says.

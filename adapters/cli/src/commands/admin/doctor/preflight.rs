@@ -1,7 +1,9 @@
 //! Checks a server before its first start.
 
 use super::Check;
-use crate::connect::{credentials, http, probe};
+use crate::connect::http::Api;
+use crate::connect::{credentials, probe};
+use serde::de::IgnoredAny;
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, TcpListener, ToSocketAddrs as _};
@@ -248,7 +250,8 @@ fn check_invitation(proof: Option<&JoinCredential>) -> Option<Check> {
 async fn check_members_reachable(addresses: &[String]) -> Check {
     let mut errors = Vec::new();
     for address in addresses {
-        match http::get_from_any(std::slice::from_ref(address), probe::TIMEOUT, "/healthz").await {
+        let mut api = Api::at(std::slice::from_ref(address), probe::TIMEOUT);
+        match api.get::<IgnoredAny>("/healthz").await {
             Ok(_) => return Check::good("join", format!("a member answers at {address}")),
             Err(error) => errors.push(error.message),
         }

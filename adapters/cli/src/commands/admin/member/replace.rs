@@ -9,14 +9,14 @@ use crate::connect::cluster_status::ClusterState;
 use crate::connect::{http, ingress};
 use crate::output::exit::{Code, Exit};
 use crate::output::print;
-use crate::output::response_reader::{array_or_empty, str_or_empty};
-use serde_json::Value;
+use crate::output::response_reader::read_body;
 use tenure_client::codes;
+use tenure_server::bodies::{InvitedBody, MemberBody, MembersBody, NextBody};
 
 pub(super) async fn replace(id: u64, edit: &ConfigEditArgs) -> Result<(), Exit> {
     let form = split_settings(&edit.settings)?;
-    let listed = http::get(&edit.service, "/v1/members").await?;
-    let members = array_or_empty(&listed["members"]);
+    let listed: MembersBody = http::get(&edit.service, "/v1/members").await?;
+    let members = &listed.members;
     match form.is_empty() {
         true => replace_by_invitation(id, members, edit).await,
         false => replace_by_addresses(id, members, form, edit).await,
@@ -26,7 +26,7 @@ pub(super) async fn replace(id: u64, edit: &ConfigEditArgs) -> Result<(), Exit> 
 /// Adds the server that `form` describes. Server `id` stays a member until that one votes.
 async fn replace_by_addresses<'a>(
     id: u64,
-    members: &'a [Value],
+    members: &'a [MemberBody<'a>],
     mut form: Vec<(&'a str, &'a str)>,
     edit: &ConfigEditArgs,
 ) -> Result<(), Exit> {
@@ -42,15 +42,17 @@ async fn replace_by_addresses<'a>(
             false => exit,
         });
     };
-    let location = str_or_empty(&old["location"]);
+    let location = &*old.location;
     if form_field(&form, "location").is_none() && !location.is_empty() {
         form.push(("location", location));
     }
     if let Some(next) = pending_successor_id(old) {
-        let is_same = |new: &Value| {
-            let mut names = ["peer", "client", "http", "location"].into_iter();
-            names
-                .all(|name| form_field(&form, name).unwrap_or_default() == str_or_empty(&new[name]))
+        let field = |name| form_field(&form, name).unwrap_or_default();
+        let is_same = |new: &MemberBody| {
+            field("peer") == new.peer
+                && field("client") == new.client
+                && field("http") == new.http
+                && field("location") == new.location
         };
         if !find_member(members, next).is_some_and(is_same) {
             return Err(already_replacing_error(id, next));
@@ -62,13 +64,13 @@ async fn replace_by_addresses<'a>(
 /// Removes server `id`, which must be down, and prints the command that starts its successor.
 async fn replace_by_invitation(
     id: u64,
-    members: &[Value],
+    members: &[MemberBody<'_>],
     edit: &ConfigEditArgs,
 ) -> Result<(), Exit> {
     let service = &edit.service;
     let old = find_member(members, id)
         .ok_or_else(|| Exit::refused(no_such_server_message(id, "`tenure member invite`")))?;
-    let planned = |it: &Value| Some((it["id"].as_u64()?, pending_successor_id(it)?));
+    let planned = |member: &MemberBody| Some((member.id, pending_successor_id(member)?));
     let mut planned = members.iter().filter_map(planned);
     if let Some((old, next)) = planned.find(|(old, next)| [*old, *next].contains(&id)) {
         return Err(already_replacing_error(old, next));
@@ -76,27 +78,25 @@ async fn replace_by_invitation(
     let addresses = http::discover_addresses(service).await?;
     ingress::require_direct_connection(&addresses)?;
     let servers = ClusterState::fetch(&addresses).await?;
-    ensure_server_is_down((id, str_or_empty(&old["http"])), &servers, addresses).await?;
+    ensure_server_is_down(id, &old.http, &servers, addresses).await?;
     // The invitation comes first, since it needs the greater permission.
-    let role = old["next"]["become"]
-        .as_str()
-        .unwrap_or(str_or_empty(&old["role"]));
+    let role = match &old.next {
+        Some(NextBody::Become(role)) => &**role,
+        _ => &old.role,
+    };
     let form = vec![("role", role)];
     let invited =
         send_config_change("POST", "/v1/members:invite", form, edit.expect, service).await?;
-    let secret = str_or_empty(&invited["secret"]);
+    let secret = &*read_body::<InvitedBody>(&invited.json)?.secret;
     if let Err(refusal) = remove_member(id, None, service).await {
         // If this fails too, the invitation expires without ever being shown.
         let form = vec![("secret", secret)];
         drop(send_config_change("POST", "/v1/members:uninvite", form, None, service).await);
         return Err(refusal);
     }
-    let is_up = |member: &&Value| member["id"].as_u64().is_some_and(|id| servers.is_up(id));
-    let stay = members
-        .iter()
-        .filter(is_up)
-        .map(|it| str_or_empty(&it["http"]));
-    let location = str_or_empty(&old["location"]);
+    let running = members.iter().filter(|member| servers.is_up(member.id));
+    let stay = running.map(|member| &*member.http);
+    let location = &*old.location;
     let line = JoinCommand::new(secret, &stay.collect::<Vec<_>>(), location);
     print::print_line(line.command)?;
     let in_file = match location.is_empty() {
@@ -114,7 +114,8 @@ async fn replace_by_invitation(
 
 /// Refuses a server that runs. `addresses` are those of all servers, for HTTP.
 async fn ensure_server_is_down(
-    (id, http): (u64, &str),
+    id: u64,
+    http: &str,
     servers: &ClusterState,
     mut addresses: Vec<String>,
 ) -> Result<(), Exit> {
@@ -132,8 +133,8 @@ async fn ensure_server_is_down(
     )))
 }
 
-fn find_member(members: &[Value], id: u64) -> Option<&Value> {
-    members.iter().find(|member| member["id"] == id)
+fn find_member<'a>(members: &'a [MemberBody], id: u64) -> Option<&'a MemberBody<'a>> {
+    members.iter().find(|member| member.id == id)
 }
 
 fn form_field<'a>(form: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
@@ -141,8 +142,11 @@ fn form_field<'a>(form: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
 }
 
 /// The server that was added to replace this member, and does not vote yet.
-fn pending_successor_id(member: &Value) -> Option<u64> {
-    member["next"]["make_room_for"].as_u64()
+fn pending_successor_id(member: &MemberBody) -> Option<u64> {
+    match member.next {
+        Some(NextBody::MakeRoomFor(successor)) => Some(successor),
+        _ => None,
+    }
 }
 
 /// The message for a number that no member has. `command` admits a new server.

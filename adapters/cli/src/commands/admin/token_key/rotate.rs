@@ -3,16 +3,17 @@
 //! The file has the new and the old key until the drop, and then only the new one, so a server can join with it.
 //! The progress follows from the key IDs that the servers report, so the command can be interrupted at any point.
 
-use super::{TokenKeyArgs, group_addresses, locked_out_users_message, old_tokens_blocker};
+use super::{TokenKeyArgs, locked_out_users_message, old_tokens_blocker};
 use crate::args::resolve_root_path;
+use crate::commands::admin::group_freezes::http_addresses;
 use crate::connect::cluster_status::ClusterState;
 use crate::connect::credentials;
-use crate::connect::http::{self, HttpRequest};
+use crate::connect::http::{self, Api, HttpRequest};
 use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::print_line;
-use crate::output::response_reader::{array_or_empty, read_body, safe_json_text};
+use crate::output::response_reader::safe_text;
 use crate::output::suggested_commands::complete_commands_in_message;
 use std::cmp::Reverse;
 use std::path::Path;
@@ -21,7 +22,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::node::{SecondKeyRole, Secrets};
 use tenure_rt::clock;
 use tenure_server::RotationStage::{self, Added, Dropped, Swapped, Unchanged};
-use tenure_server::bodies::{KeyBody, StatusBody, UserBody, UsersBody};
+use tenure_server::bodies::{GroupsBody, KeyBody, StatusBody, UserBody, UsersBody};
 use tenure_server::console::shell_quote;
 use tenure_server::{RootAccess, TokenKeyLocation, token_key};
 
@@ -71,10 +72,10 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
     }
     // This makes each server ask the others for their keys, and count the old tokens.
     rotation.advance(Swapped, &servers, timeout).await?;
-    let users = http::get_from_any(&home, timeout, "/v1/users").await?;
+    let users: UsersBody = Api::at(&home, timeout).get("/v1/users").await?;
     let mut obstacles = Vec::from_iter(locked_out_users_message(&users));
     servers = fetch_servers(&home, timeout).await?;
-    for user in read_body::<UsersBody>(&users)?.users {
+    for user in users.users {
         obstacles.extend(old_keys_in_use_messages(&user, &servers));
     }
     if !args.lose_locks {
@@ -195,7 +196,9 @@ impl Rotation {
             let sending = tenure_server::client::send_to_host(&dialer, &server.http, &request);
             let reason = match clock::timeout(timeout, sending).await {
                 Some(Ok((200, _))) => continue,
-                Some(Ok((_, problem))) => safe_json_text(&problem["detail"]),
+                Some(Ok((_, problem))) => {
+                    terminal_safe_text(http::problem_detail(&problem).unwrap_or_default())
+                }
                 Some(Err(error)) if tenure_rt::tls::is_no_tls_error(&error) => {
                     "it has no TLS: rotate with --add, --swap and --drop".to_owned()
                 }
@@ -259,20 +262,17 @@ impl Server {
 /// All servers, ordered by group and number, so that two rotations conflict at the first one.
 async fn fetch_servers(home: &[String], timeout: Duration) -> Result<Vec<Server>, Exit> {
     let mut servers = fetch_group("home", home).await?;
-    let answer = http::get_from_any(home, timeout, "/v1/groups").await?;
-    for group in array_or_empty(&answer["groups"])
-        .iter()
-        .filter(|it| it["id"] != 0)
-    {
-        let name = safe_json_text(&group["name"]);
-        match safe_json_text(&group["state"]).as_str() {
-            _ if group["own"] == true => {
+    let listed: GroupsBody = Api::at(home, timeout).get("/v1/groups").await?;
+    for group in listed.groups.iter().filter(|group| group.id != 0) {
+        let name = safe_text(&group.name);
+        match safe_text(&group.state).as_str() {
+            _ if group.own => {
                 return Err(Exit::refused(
                     "only the group home knows all groups: run this command on a server of home",
                 ));
             }
             "forgotten" => {}
-            "started" => servers.extend(fetch_group(&name, &group_addresses(group)).await?),
+            "started" => servers.extend(fetch_group(&name, &http_addresses(group)).await?),
             state => {
                 return Err(Exit::refused(format!(
                     "group {name} is {state}, and can't take a new key: wait until it serves a zone, or run `tenure group forget {name}`"

@@ -7,13 +7,13 @@ use crate::args::AcquireArgs;
 use crate::connect::http;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::{self, OutputFormat};
-use crate::output::response_reader::str_or_empty;
-use serde_json::{Value, json};
+use serde_json::json;
 use tenure_core::base::ids::ZoneId;
 use tenure_core::config::{Enforcement, Right, Rights, Rule, UserQuota, Verb};
 use tenure_core::node::output::{DeniedTarget, Forbidden};
 use tenure_core::protocol::key::parse_pattern;
 use tenure_core::wire::codes;
+use tenure_server::bodies::UsersBody;
 
 /// Stands for the zone of the claim: the list of users names zones, and has no numbers.
 const ZONE: ZoneId = ZoneId::new(0);
@@ -21,7 +21,7 @@ const ZONE: ZoneId = ZoneId::new(0);
 pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> {
     let claim = &args.claim;
     let zone = &args.view.service.settled_zone().await;
-    let users = http::get(&args.view.service, "/v1/users").await?;
+    let users: UsersBody = http::get(&args.view.service, "/v1/users").await?;
     let mut zones = vec![zone.to_owned()];
     let rights = read_rights(&users, &mut zones).ok_or_else(|| {
         let message = "the servers have permissions that this program does not know: upgrade it to their version";
@@ -51,7 +51,7 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
     });
     let name_of = |id: ZoneId| zones.get(usize::try_from(id.get()).ok()?);
     let forbidden = forbidden.map(|it| it.with_likely_zones(&rights, Some(ZONE), name_of));
-    let (is_refused, detail) = match (forbidden, str_or_empty(&users["rights"])) {
+    let (is_refused, detail) = match (forbidden, &*users.rights) {
         (None, _) => (false, format!("The permissions of {user} allow the claim.")),
         (Some(no), "on") => (true, no.to_string()),
         (Some(no), mode) => (
@@ -76,26 +76,25 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
 }
 
 /// The rules in the list of users. The number of a zone is its index in `zones`, which gets the new names.
-fn read_rights(users: &Value, zones: &mut Vec<String>) -> Option<Rights> {
+fn read_rights(users: &UsersBody, zones: &mut Vec<String>) -> Option<Rights> {
     let mut rules = Vec::new();
-    for user in users["users"].as_array()? {
-        for right in user["rights"].as_array()? {
-            let zone = right["zone"].as_str()?.to_owned();
+    for user in &users.users {
+        for right in &user.rights {
+            let zone = right.zone.to_string();
             if !zones.contains(&zone) {
                 zones.push(zone.clone());
             }
             let index = zones.iter().position(|it| *it == zone)?;
-            let limit = |name: &str| serde_json::from_value(right[name].clone()).ok();
             let right = Right {
-                verb: Verb::named(str_or_empty(&right["verb"]))?,
-                locks: parse_pattern(str_or_empty(&right["locks"])).ok()?,
+                verb: Verb::named(&right.verb)?,
+                locks: parse_pattern(&right.locks).ok()?,
                 zone: (zone != "*").then_some(ZoneId::new(index.try_into().ok()?)),
                 quota: UserQuota {
-                    locks: limit("max_locks"),
-                    rate: limit("rate"),
+                    locks: right.max_locks,
+                    rate: right.rate,
                 },
             };
-            let user = str_or_empty(&user["user"]).to_owned();
+            let user = user.user.to_string();
             rules.push(Rule { user, right });
         }
     }

@@ -1,34 +1,37 @@
 //! `user rm`, `user sign-out` and `user untrust`: each ends access and waiting claims, but no grant.
 
-use super::user_url_path;
 use crate::args::ServiceArgs;
 use crate::commands::admin::config_change::{
     format_config_change, print_config_change, send_config_change,
 };
-use crate::connect::all_zones::{get_when_served, visit_pages_at};
-use crate::connect::http::percent_encode;
-use crate::connect::waiting_claims::{WaitingClaim, visit_waiting_claims};
+use crate::connect::all_zones::get_when_served;
+use crate::connect::pager::Pager;
+use crate::connect::request::Retry;
+use crate::connect::route::Route;
+use crate::connect::waiting_claims::{WaitingClaim, describe_target, visit_waiting_claims};
 use crate::output::duration::format_duration;
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::{Code, Exit};
 use crate::output::lock_fields::format_json_lock_name;
 use crate::output::print::print_line;
 use crate::output::response_reader::read_body;
-use serde::Deserialize;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tenure_core::base::limits::PAGE_MAX;
 use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_core::config::{GroupStage, TrustRuleId};
 use tenure_rt::clock;
-use tenure_server::bodies::{HolderBody, LockBody, SignOutBody};
+use tenure_server::bodies::{
+    GroupsBody, HolderBody, LockBody, SignOutBody, ZoneSettingsBody, ZonesBody,
+};
 use tenure_server::console::shell_quote::quote;
 
 /// A group that does not answer must not delay the end of an access for long.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) async fn remove_user(name: &str, service: &ServiceArgs) -> Result<(), Exit> {
-    let path = user_url_path(name);
-    print_config_change(&send_config_change("DELETE", &path, Vec::new(), None, service).await?)?;
+    let route = Route::user(name);
+    print_config_change(&send_config_change("DELETE", route, Vec::new(), None, service).await?)?;
     // This includes the grants that the user has taken on behalf of others.
     let name = trim_pasted_value(name);
     let is_removed = |user: &str| user == name || user.split('+').next() == Some(name);
@@ -38,9 +41,9 @@ pub(super) async fn remove_user(name: &str, service: &ServiceArgs) -> Result<(),
 
 pub(super) async fn sign_out(name: &str, service: &ServiceArgs) -> Result<(), Exit> {
     let waiting = SignedInClaims::read(service).await;
-    let path = format!("{}:sign-out", user_url_path(name));
-    let answer = send_config_change("POST", &path, Vec::new(), None, service).await?;
-    let names = read_body::<SignOutBody>(&answer)?.names;
+    let route = Route::user(name).verb("sign-out");
+    let answer = send_config_change("POST", route, Vec::new(), None, service).await?;
+    let names = read_body::<SignOutBody>(&answer.json)?.names;
     print_line(format!(
         "{}   signed out {}",
         format_config_change(&answer),
@@ -59,8 +62,8 @@ pub(super) async fn sign_out(name: &str, service: &ServiceArgs) -> Result<(), Ex
 
 pub(super) async fn remove_trust_rule(id: TrustRuleId, service: &ServiceArgs) -> Result<(), Exit> {
     let waiting = SignedInClaims::read(service).await;
-    let path = format!("/v1/trust-rules/{id}");
-    print_config_change(&send_config_change("DELETE", &path, Vec::new(), None, service).await?)?;
+    let route = Route::new(format!("/v1/trust-rules/{id}"));
+    print_config_change(&send_config_change("DELETE", route, Vec::new(), None, service).await?)?;
     eprintln!(
         "tenure: all sign-ins by this rule have ended, and their waiting claims are cancelled. For one person, use `tenure user sign-out`"
     );
@@ -81,7 +84,7 @@ impl SignedInClaims {
             let keep = |claim: WaitingClaim| {
                 claims.extend(claim.user.contains('+').then(|| (zone.to_owned(), claim)))
             };
-            let reading = Box::pin(visit_waiting_claims(service, zone, "", keep));
+            let reading = Box::pin(visit_waiting_claims(service, zone, None, keep));
             let result = clock::timeout(LISTING_TIMEOUT, reading).await;
             result.unwrap_or_else(|| Err(Exit::new(Code::NoService, "no answer")))
         };
@@ -99,8 +102,8 @@ impl SignedInClaims {
             eprintln!(
                 "tenure: cancelled the {} of {} for {} in the zone {}",
                 if claim.detached { "booking" } else { "claim" },
-                terminal_safe_text(&claim.user),
-                claim.describe_target(),
+                terminal_safe_text(&*claim.user),
+                describe_target(claim),
                 terminal_safe_text(zone)
             );
         }
@@ -113,33 +116,15 @@ impl SignedInClaims {
     }
 }
 
-#[derive(Deserialize)]
-struct Zone {
-    name: String,
-    group: Option<String>,
-}
-
 /// All zones but those of a forgotten group, which have no locks.
-async fn list_served_zones(service: &ServiceArgs) -> Result<Vec<Zone>, Exit> {
-    #[derive(Deserialize)]
-    struct Zones {
-        zones: Vec<Zone>,
-    }
-    #[derive(Deserialize)]
-    struct Groups {
-        groups: Vec<Group>,
-    }
-    #[derive(Deserialize)]
-    struct Group {
-        name: String,
-        state: String,
-    }
-    let Zones { mut zones } = read_body(&get_when_served(service, "/v1/zones").await?)?;
+async fn list_served_zones(service: &ServiceArgs) -> Result<Vec<ZoneSettingsBody<'static>>, Exit> {
+    let ZonesBody { zones } = get_when_served(service, "/v1/zones").await?;
+    let mut zones = Vec::from_iter(zones.into_iter().map(|zone| zone.settings));
     if zones.iter().any(|zone| zone.group.is_some()) {
-        let Groups { groups } = read_body(&get_when_served(service, "/v1/groups").await?)?;
+        let GroupsBody { groups, .. } = get_when_served(service, "/v1/groups").await?;
         for group in groups {
             if group.state == GroupStage::Forgotten.name() {
-                zones.retain(|zone| zone.group.as_ref() != Some(&group.name));
+                zones.retain(|zone| zone.group.as_deref() != Some(&group.name));
             }
         }
     }
@@ -172,18 +157,17 @@ async fn warn_of_grants(
 ) -> Option<usize> {
     let mut count = 0;
     let read_zone = async |zone: &str| {
-        let list = format!("/v1/zones/{}/locks", percent_encode(zone));
-        visit_pages_at(service, &list, "locks", "", |rows| {
-            for row in rows {
-                let lock: LockBody = read_body(row)?;
+        let route = Route::zone(zone).segment("locks").field("limit", PAGE_MAX);
+        let mut pager = Pager::new(route, "locks", Retry::UntilServed);
+        while let Some(page) = pager.next(service).await? {
+            for lock in page.rows::<LockBody>()? {
                 for held in lock.holders.iter().filter(|held| is_meant(&held.user)) {
                     warn_of_grant(&lock.lock, held, zone, reason);
                     count += 1;
                 }
             }
-            Ok(true)
-        })
-        .await
+        }
+        Ok(())
     };
     if let Err(exit) = visit_reachable_zones(service, read_zone).await {
         eprintln!(

@@ -3,9 +3,9 @@
 use crate::args::ServiceArgs;
 use crate::commands::admin::config_change::{print_config_change, send_config_change};
 use crate::connect::http;
+use crate::connect::route::Route;
 use crate::output::duration::format_duration;
 use crate::output::exit::Exit;
-use crate::output::response_reader::read_body;
 use std::time::Duration;
 use tenure_client::codes;
 use tenure_core::base::hex::to_hex;
@@ -25,14 +25,14 @@ pub(super) fn parse_key_id(text: &str) -> Result<String, &'static str> {
 }
 
 pub(super) async fn extend(id: &str, ttl: Duration, service: &ServiceArgs) -> Result<(), Exit> {
-    let users = match http::get(service, "/v1/users").await {
+    let users = match http::get::<UsersBody>(service, "/v1/users").await {
         // This refusal advises `read *`, which is not enough.
         Err(exit) if exit.is(codes::FORBIDDEN) => {
             let reason =
                 "extending a key needs the permission admin: ask an admin to run this command";
             return Err(Exit::new(exit.code, reason));
         }
-        users => read_body::<UsersBody>(&users?)?.users,
+        users => users?.users,
     };
     let id = &id.to_ascii_lowercase();
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
@@ -58,6 +58,6 @@ async fn change_key(
     form: Vec<(&str, &str)>,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
-    let path = format!("/v1/api-keys/{id}");
-    print_config_change(&send_config_change(method, &path, form, None, service).await?)
+    let route = Route::new("/v1/api-keys").segment(id);
+    print_config_change(&send_config_change(method, route, form, None, service).await?)
 }

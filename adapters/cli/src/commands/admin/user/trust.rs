@@ -1,21 +1,20 @@
 //! `user trust`, and the table of trust rules.
 
-use super::user_url_path;
 use crate::args::{ServiceArgs, parse_duration};
 use crate::commands::admin::config_change::{format_config_change, send_config_change};
+use crate::connect::route::Route;
 use crate::output::duration::{format_exact_duration, to_millis};
 use crate::output::exit::Exit;
 use crate::output::print::print_line;
-use crate::output::response_reader::{array_or_empty, safe_json_text};
+use crate::output::response_reader::{join_safe_texts, read_body, safe_text};
 use crate::output::table::TablePrinter;
-use crate::output::text::join_with;
 use clap::Args;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::value_parsers::trim_pasted_value;
 use tenure_core::config::{ClaimCondition, TrustRule, TrustRuleId};
-use tenure_server::bodies::TrustRuleBody;
+use tenure_server::bodies::{NewTrustRuleBody, TrustRuleBody, UsersBody};
 
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -71,16 +70,16 @@ pub(super) async fn add(args: &TrustArgs) -> Result<(), Exit> {
     let form = rule_form(&rule);
     let form = form.iter().map(|(name, it)| (&**name, &**it)).collect();
     let added =
-        send_config_change("POST", &rules_path(&rule.user), form, None, &args.service).await?;
+        send_config_change("POST", rules_route(&rule.user), form, None, &args.service).await?;
     print_line(format!(
         "{}   trust rule {}",
         format_config_change(&added),
-        safe_json_text(&added["id"])
+        safe_text(&read_body::<NewTrustRuleBody>(&added.json)?.id)
     ))
 }
 
-pub(crate) fn rules_path(user: &str) -> String {
-    format!("{}/trust-rules", user_url_path(user))
+pub(crate) fn rules_route(user: &str) -> Route {
+    Route::user(user).segment("trust-rules")
 }
 
 /// The fields of the request that adds a rule.
@@ -112,20 +111,19 @@ pub(crate) fn rule_of_body(user: &str, body: &TrustRuleBody) -> Result<TrustRule
 }
 
 /// Prints nothing for a cluster without rules.
-pub(super) fn print_rules(users: &Value) -> Result<(), Exit> {
-    let list = |it| join_with(array_or_empty(it).iter().map(safe_json_text), ", ");
+pub(super) fn print_rules(users: &UsersBody) -> Result<(), Exit> {
     let mut rows = Vec::new();
-    for user in array_or_empty(&users["users"]) {
-        rows.extend(array_or_empty(&user["trust_rules"]).iter().map(|rule| {
+    for user in &users.users {
+        rows.extend(user.trust_rules.iter().map(|rule| {
             [
-                safe_json_text(&user["user"]),
-                safe_json_text(&rule["id"]),
-                safe_json_text(&rule["issuer"]),
-                safe_json_text(&rule["audience"]),
-                list(&rule["claims"]),
-                safe_json_text(&rule["name_claim"]),
-                format_exact_duration(rule["ttl_ms"].as_u64().unwrap_or_default()),
-                list(&rule["redirect_uris"]),
+                safe_text(&user.user),
+                safe_text(&rule.id),
+                safe_text(&rule.issuer),
+                safe_text(&rule.audience),
+                join_safe_texts(&rule.claims, ", "),
+                safe_text(&rule.name_claim),
+                format_exact_duration(rule.ttl_ms),
+                join_safe_texts(&rule.redirect_uris, ", "),
             ]
         }));
     }

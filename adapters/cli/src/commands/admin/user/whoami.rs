@@ -6,15 +6,17 @@ use crate::connect::{credentials, http};
 use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, print_line};
+use crate::output::response_reader::Document;
 use crate::output::suggested_commands::has_flag;
 use serde_json::json;
 use tenure_client::settings::Origin;
+use tenure_server::bodies::MeBody;
 
 const DEFAULT: &str = "the default";
 
 pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
     let service = &view.service;
-    let answered = http::get(service, "/v1/me").await;
+    let answered = http::get::<Document<MeBody>>(service, "/v1/me").await;
     let addresses = service.endpoints();
     let addresses_from = addresses_source(service);
     let zone = match &answered {
@@ -30,7 +32,7 @@ pub(crate) async fn whoami(view: &ServiceOutputArgs) -> Result<(), Exit> {
     // Wrong settings are a likely cause.
     let mut me = answered.inspect_err(|_| eprintln!("{lines}"))?;
     if view.output == OutputFormat::Json {
-        if let Some(fields) = me.as_object_mut() {
+        if let Some(fields) = me.json.as_object_mut() {
             let client = json!({
                 "addresses": addresses,
                 "addresses_from": addresses_from,

@@ -1,57 +1,65 @@
 //! Describes the times in which locks were closed.
 
+use super::events::Event;
 use super::pages::Pages;
 use super::rows::format_row_lock;
-use super::table::{Column, ColumnKind};
+use super::table::Column;
+use super::table::ColumnKind::{Name, Reason, Time};
 use super::{HistoryArgs, HistoryFormat};
 use crate::output::exit::Exit;
 use crate::output::lock_fields::format_prefix;
-use crate::output::lock_view::format_json_holder;
-use crate::output::response_reader::{safe_json_text, str_or_empty};
-use serde_json::{Value, json};
+use crate::output::lock_view::format_holder_names;
+use crate::output::response_reader::{Document, safe_text};
+use serde_json::Value;
 use tenure_client::Key;
+use tenure_server::bodies::{ClosureBody, PastEventBody};
 
 pub(super) const CLOSURE_FIELDS: &[&str] = &[
     "lock", "prefix", "kind", "began", "ended", "taints", "user", "holder", "fence",
 ];
 
-pub(super) fn closure_columns() -> Vec<Column> {
-    let columns = [
-        ("LOCK", ColumnKind::Name(format_closed_locks)),
-        ("FROM", ColumnKind::Time("began")),
-        ("UNTIL", ColumnKind::Time("ended")),
-        ("WHY", ColumnKind::Reason(describe_closure)),
-    ];
-    columns.map(|(head, kind)| Column { head, kind }).into()
+type Closure = Document<ClosureBody<'static>>;
+
+pub(super) fn closure_columns() -> Vec<Column<Closure>> {
+    let column = Column::<Closure>::new;
+    vec![
+        column("LOCK", Name(format_closed_locks)),
+        column("FROM", Time(|row| row.began.as_deref())),
+        column("UNTIL", Time(|row| row.ended.as_deref())),
+        column("WHY", Reason(describe_closure)),
+    ]
 }
 
-fn format_closed_locks(row: &Value) -> String {
-    let prefix = row["prefix"].as_str();
-    prefix.map_or_else(|| format_row_lock(&row["lock"]), format_prefix)
-}
-
-fn describe_closure(row: &Value) -> String {
-    let cause = match str_or_empty(&row["kind"]) {
-        "taint" => format_without_braces(&row["taints"]),
-        "rate" => "a permit of the rate".to_owned(),
-        _ => safe_json_text(&row["kind"]).replace('_', " "),
-    };
-    if row["holder"].is_string() {
-        format!("closed: {cause}, by {}", format_json_holder(row))
-    } else if row["user"].is_string() {
-        format!("closed: {cause}, by {}", safe_json_text(&row["user"]))
-    } else {
-        format!("closed: {cause}")
+fn format_closed_locks(row: &Closure) -> String {
+    match &row.prefix {
+        Some(prefix) => format_prefix(prefix),
+        None => format_row_lock(row.lock.as_deref().unwrap_or_default()),
     }
 }
 
-pub(super) fn format_without_braces(taints: &Value) -> String {
-    safe_json_text(taints).trim_matches(['{', '}']).to_owned()
+fn describe_closure(row: &Closure) -> String {
+    let cause = match &*row.kind {
+        "taint" => format_without_braces(row.taints.as_deref().unwrap_or_default()),
+        "rate" => "a permit of the rate".to_owned(),
+        kind => safe_text(kind).replace('_', " "),
+    };
+    let by = match (&row.holder, row.user.as_deref()) {
+        (Some(holder), user) => {
+            format_holder_names(holder.as_bytes(), user.unwrap_or_default().as_bytes(), b"")
+        }
+        (None, Some(user)) => safe_text(user),
+        (None, None) => return format!("closed: {cause}"),
+    };
+    format!("closed: {cause}, by {by}")
+}
+
+pub(super) fn format_without_braces(taints: &str) -> String {
+    safe_text(taints).trim_matches(['{', '}']).to_owned()
 }
 
 /// The starts and ends of the freezes above a lock or a pool, as events for its table. The server has
 /// them as events of the prefix. `from` is for a command without a start.
-pub(super) async fn find_freeze_events(args: &HistoryArgs, from: Option<&str>) -> Vec<Value> {
+pub(super) async fn find_freeze_events(args: &HistoryArgs, from: Option<&str>) -> Vec<Event> {
     let names_locks = args.of.name.as_ref().and_then(Key::path).is_some() || args.labels.is_some();
     let is_filtered = args.user.is_some() || args.has_claim_filter();
     if args.output != HistoryFormat::Table || !names_locks || is_filtered {
@@ -63,27 +71,36 @@ pub(super) async fn find_freeze_events(args: &HistoryArgs, from: Option<&str>) -
     })
 }
 
-async fn read_freeze_events(args: &HistoryArgs, from: Option<&str>) -> Result<Vec<Value>, Exit> {
+async fn read_freeze_events(args: &HistoryArgs, from: Option<&str>) -> Result<Vec<Event>, Exit> {
     let mut pages = Pages::open(args, "closures", &[("from", from.map(str::to_owned))]).await?;
     let mut events = Vec::new();
-    while let Some(rows) = pages.next_rows(None).await? {
-        for row in &rows {
-            let Some(Ok(key)) = row["prefix"].as_str().map(Key::for_path_prefix) else {
+    while let Some(rows) = pages.next_rows::<ClosureBody>(None).await? {
+        for row in rows {
+            let Some(Ok(key)) = row.prefix.as_deref().map(Key::for_path_prefix) else {
                 continue;
             };
-            let lock = key.to_string();
-            let taints = &row["taints"];
-            events.extend([
-                json!({"event": "frozen", "time": row["began"], "lock": lock, "reason": taints, "by": row["user"]}),
-                json!({"event": "thawed", "time": row["ended"], "lock": lock, "reason": taints}),
-            ]);
+            let event = |name: &'static str, time, by| PastEventBody {
+                event: name.into(),
+                time,
+                lock: Some(key.to_string()),
+                reason: row.taints.clone().map(Into::into),
+                by,
+                ..PastEventBody::default()
+            };
+            events.extend(row.began.map(|time| event("frozen", time, row.user)));
+            events.extend(row.ended.map(|time| event("thawed", time, None)));
         }
     }
     // All times have the same form, so they sort as text.
-    let from = str_or_empty(&pages.period()["from"]);
-    let to = pages.period()["to"].as_str();
+    let from = pages.period().from.as_deref().unwrap_or_default();
+    let to = pages.period().to.as_deref();
     let is_in_period = |time: &str| from <= time && to.is_none_or(|to| time <= to);
-    events.retain(|event| event["time"].as_str().is_some_and(is_in_period));
-    events.sort_by(|one, other| one["time"].as_str().cmp(&other["time"].as_str()));
-    Ok(events)
+    events.retain(|event| is_in_period(&event.time));
+    events.sort_by(|one, other| one.time.cmp(&other.time));
+    // Only tables have these events.
+    let without_json = |body| Document {
+        body,
+        json: Value::Null,
+    };
+    Ok(events.into_iter().map(without_json).collect())
 }

@@ -2,13 +2,18 @@
 
 use super::closures::find_freeze_events;
 use super::pages::Pages;
-use super::rows::{RowPrinter, format_row_cause, format_row_mode, format_row_user, lock_column};
-use super::table::{Column, ColumnKind};
+use super::rows::{
+    RowPrinter, format_row_cause, format_row_lock, format_row_mode, format_row_pool,
+    format_row_user, lock_column,
+};
+use super::table::Column;
+use super::table::ColumnKind::{Fixed, Name, Optional, Reason, Time};
 use super::{EVENTS_DEFAULT, HistoryArgs, HistoryFormat};
 use crate::output::exit::Exit;
-use crate::output::response_reader::{safe_json_text, str_or_empty};
+use crate::output::response_reader::{Document, safe_text, safe_text_or_empty};
 use crate::output::text::join_with;
 use serde_json::Value;
+use tenure_server::bodies::PastEventBody;
 
 /// Scripts may read the columns of CSV by position, so new ones go at the end.
 const FIELDS: &[&str] = &[
@@ -36,9 +41,11 @@ const FIELDS: &[&str] = &[
 /// The fields that every event has in JSON, as with `watch`.
 const NULL_IF_ABSENT: [&str; 4] = ["fence", "ticket", "by", "reason"];
 
+pub(super) type Event = Document<PastEventBody<'static>>;
+
 /// The last events, the oldest first.
 pub(super) struct LastEvents<'a> {
-    events: Vec<Value>,
+    events: Vec<Event>,
     pages: Pages<'a>,
 }
 
@@ -78,7 +85,7 @@ pub(super) async fn read_last_events(args: &HistoryArgs) -> Result<LastEvents<'_
         events.extend(
             found
                 .into_iter()
-                .filter(|it| !has_only_locks || it["at"].is_string()),
+                .filter(|event: &Event| !has_only_locks || event.at.is_some()),
         );
     }
     events.reverse();
@@ -93,7 +100,7 @@ impl LastEvents<'_> {
 
     pub(super) async fn print(&self, args: &HistoryArgs) -> Result<(), Exit> {
         let first = self.events.first().filter(|_| self.pages.has_more());
-        let mut freezes = find_freeze_events(args, first.and_then(|it| it["time"].as_str())).await;
+        let mut freezes = find_freeze_events(args, first.map(|event| &*event.time)).await;
         let rows = prepare_events(&self.events, &mut freezes, args.output);
         event_printer(args).print(&[rows, freezes].concat())?;
         if self.pages.has_more() {
@@ -106,15 +113,15 @@ impl LastEvents<'_> {
     }
 }
 
-fn event_printer(args: &HistoryArgs) -> RowPrinter {
+fn event_printer(args: &HistoryArgs) -> RowPrinter<PastEventBody<'static>> {
     RowPrinter::new(args.output, event_columns(args), FIELDS)
 }
 
 /// The rows of `events`, with the `freezes` that came before the last of them.
-fn prepare_events(events: &[Value], freezes: &mut Vec<Value>, format: HistoryFormat) -> Vec<Value> {
+fn prepare_events(events: &[Event], freezes: &mut Vec<Event>, format: HistoryFormat) -> Vec<Event> {
     let mut rows = Vec::new();
     for (index, event) in events.iter().enumerate() {
-        let earlier = freezes.partition_point(|it| it["time"].as_str() <= event["time"].as_str());
+        let earlier = freezes.partition_point(|freeze| freeze.time <= event.time);
         rows.extend(freezes.drain(..earlier));
         if format != HistoryFormat::Table || !is_dequeued_by_grant(event, &events[index..]) {
             rows.push(with_all_fields(event.clone()));
@@ -123,8 +130,8 @@ fn prepare_events(events: &[Value], freezes: &mut Vec<Value>, format: HistoryFor
     rows
 }
 
-fn with_all_fields(mut event: Value) -> Value {
-    if let Some(fields) = event.as_object_mut() {
+fn with_all_fields(mut event: Event) -> Event {
+    if let Some(fields) = event.json.as_object_mut() {
         if fields.contains_key("reason") {
             fields.entry("by").or_insert("".into());
         }
@@ -137,61 +144,76 @@ fn with_all_fields(mut event: Value) -> Value {
 }
 
 /// Whether a claim left the queue because it was granted. The next row says that.
-fn is_dequeued_by_grant(event: &Value, from_there: &[Value]) -> bool {
-    if event["outcome"].is_string() && event["outcome"] != "unknown" {
-        return event["outcome"] == "granted";
+fn is_dequeued_by_grant(event: &Event, from_there: &[Event]) -> bool {
+    if let Some(outcome) = event.outcome.as_deref()
+        && outcome != "unknown"
+    {
+        return outcome == "granted";
     }
-    let slot = |event| str_or_empty(event).split('.').next();
     let mut same_entry = from_there
         .iter()
-        .take_while(|next| slot(&next["at"]) == slot(&event["at"]));
-    event["event"] == "left"
+        .take_while(|next| slot_of(next) == slot_of(event));
+    event.event == "left"
         && same_entry
-            .find(|next| next["ticket"] != event["ticket"])
-            .is_some_and(|next| next["event"] == "granted" && next["holder"] == event["holder"])
+            .find(|next| next.ticket != event.ticket)
+            .is_some_and(|next| next.event == "granted" && next.holder == event.holder)
 }
 
-fn event_columns(args: &HistoryArgs) -> Vec<Column> {
-    let to_column = |(head, kind)| Column { head, kind };
-    let first = [
-        ("TIME", ColumnKind::Time("time")),
-        ("EVENT", ColumnKind::Fixed(format_event)),
+fn slot_of(event: &Event) -> Option<&str> {
+    event.at.as_deref()?.split('.').next()
+}
+
+fn event_columns(args: &HistoryArgs) -> Vec<Column<Event>> {
+    let column = Column::<Event>::new;
+    let mut columns = vec![
+        column("TIME", Time(|event| Some(&event.time))),
+        column("EVENT", Fixed(format_event)),
     ];
-    let others = [
-        (
+    columns.extend(lock_column(args, format_event_lock));
+    columns.extend([
+        column(
             "HOLDER",
-            ColumnKind::Name(|row| safe_json_text(&row["holder"])),
+            Name(|event| safe_text_or_empty(event.holder.as_deref())),
         ),
-        ("USER", ColumnKind::Optional(format_row_user)),
-        ("MODE", ColumnKind::Optional(format_row_mode)),
-        ("CLAIM", ColumnKind::Optional(format_claim)),
-        ("WHY", ColumnKind::Reason(format_row_cause)),
-    ];
-    let first = first.map(to_column).into_iter();
-    first
-        .chain(lock_column(args))
-        .chain(others.map(to_column))
-        .collect()
+        column(
+            "USER",
+            Optional(|event| format_row_user(event.user.as_deref(), event.owner.as_deref())),
+        ),
+        column(
+            "MODE",
+            Optional(|event| event.mode.as_ref().map(format_row_mode).unwrap_or_default()),
+        ),
+        column("CLAIM", Optional(format_claim)),
+        column(
+            "WHY",
+            Reason(|event| format_row_cause(&[&event.by, &event.reason, &event.detail])),
+        ),
+    ]);
+    columns
 }
 
 /// The outcome, unless it would read like another event.
-fn format_event(event: &Value) -> String {
-    match str_or_empty(&event["outcome"]) {
-        "" | "unknown" | "done" => safe_json_text(&event["event"]),
+fn format_event(event: &Event) -> String {
+    match event.outcome.as_deref().unwrap_or_default() {
+        "" | "unknown" | "done" => safe_text(&event.event),
         "failed" => "attempt failed".to_owned(),
-        "revoked" if event["event"] == "released" => "released".to_owned(),
+        "revoked" if event.event == "released" => "released".to_owned(),
         "revoked" => "cut off".to_owned(),
-        _ => safe_json_text(&event["outcome"]),
+        outcome => safe_text(outcome),
     }
 }
 
-fn format_claim(event: &Value) -> String {
-    let parts = ["item", "attempt", "fence", "ticket"]
-        .into_iter()
-        .filter_map(|name| match &event[name] {
-            Value::Number(number) => Some(format!("{name} {number}")),
-            Value::String(_) => Some(format!("{name} {}", safe_json_text(&event[name]))),
-            _ => None,
-        });
-    join_with(parts, ", ")
+fn format_event_lock(event: &Event) -> String {
+    let pool = format_row_pool(event.labels.as_deref(), event.outcome.as_deref());
+    pool.unwrap_or_else(|| format_row_lock(event.lock.as_deref().unwrap_or_default()))
+}
+
+fn format_claim(event: &Event) -> String {
+    let parts = [
+        event.item.as_ref().map(|item| format!("item {item}")),
+        event.attempt.map(|attempt| format!("attempt {attempt}")),
+        event.fence.map(|fence| format!("fence {fence}")),
+        event.ticket.as_ref().map(|id| format!("ticket {id}")),
+    ];
+    safe_text(&join_with(parts.into_iter().flatten(), ", "))
 }

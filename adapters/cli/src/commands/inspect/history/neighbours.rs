@@ -3,34 +3,32 @@
 use super::HistoryArgs;
 use super::local_time::format_local_time;
 use super::pages::Pages;
-use crate::output::response_reader::{safe_json_text, str_or_empty};
-use serde_json::Value;
+use crate::output::response_reader::safe_text_or_empty;
+use tenure_server::bodies::{AskedPeriodBody, PastEventBody};
 
 /// The events that are searched in each direction.
 const EVENTS_MAX: usize = 200;
 
 /// `period` is that of the empty answer. A neighbour that can't be found is left out.
-pub(super) async fn describe_neighbours(args: &HistoryArgs, period: &Value) -> String {
-    let time = |name: &str| period[name].as_str().map(str::to_owned);
+pub(super) async fn describe_neighbours(args: &HistoryArgs, period: &AskedPeriodBody) -> String {
     let mut text = "no holder is recorded at that time".to_owned();
-    let before = [("to", time("from")), ("newest", Some("true".to_owned()))];
-    if let Some(end) = find_event(args, &before, |event| event["held_ms"].is_u64()).await {
+    let before = [
+        ("to", period.from.clone()),
+        ("newest", Some("true".to_owned())),
+    ];
+    if let Some(end) = find_event(args, &before, |event| event.held_ms.is_some()).await {
         text += &format!(
             "\n  before: {} until {}",
-            safe_json_text(&end["holder"]),
-            format_local_time(&end["time"])
+            safe_text_or_empty(end.holder.as_deref()),
+            format_local_time(&end.time)
         );
     }
-    let after = [("from", time("to").or_else(|| time("from")))];
-    if let Some(start) = find_event(args, &after, |event| {
-        str_or_empty(&event["event"]) == "granted"
-    })
-    .await
-    {
+    let after = [("from", period.to.clone().or_else(|| period.from.clone()))];
+    if let Some(start) = find_event(args, &after, |event| event.event == "granted").await {
         text += &format!(
             "\n  after:  {} from {}",
-            safe_json_text(&start["holder"]),
-            format_local_time(&start["time"])
+            safe_text_or_empty(start.holder.as_deref()),
+            format_local_time(&start.time)
         );
     }
     text
@@ -39,8 +37,8 @@ pub(super) async fn describe_neighbours(args: &HistoryArgs, period: &Value) -> S
 async fn find_event(
     args: &HistoryArgs,
     period: &[(&str, Option<String>)],
-    is_wanted: fn(&Value) -> bool,
-) -> Option<Value> {
+    is_wanted: fn(&PastEventBody) -> bool,
+) -> Option<PastEventBody<'static>> {
     period[0].1.as_ref()?;
     let mut pages = Pages::open_period(args, "events", period).await.ok()?;
     let events = pages.next_rows(Some(EVENTS_MAX)).await.ok()??;

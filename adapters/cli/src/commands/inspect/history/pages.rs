@@ -3,17 +3,25 @@
 use super::local_time::{format_local_time, format_period};
 use super::{HistoryArgs, HistoryFormat};
 use crate::args::time::format_time_start;
-use crate::connect::http::{self, percent_encode};
+use crate::connect::http::{self, Api};
+use crate::connect::pager::{Page, Pager};
+use crate::connect::request::Retry;
+use crate::connect::route::Route;
 use crate::output::exit::Exit;
 use crate::output::print::print_stale_warning;
-use crate::output::response_reader::{array_or_empty, str_or_empty};
+use crate::output::response_reader::read_body;
 use crate::output::text::join_with;
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::time::Duration;
 use tenure_client::codes;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::protocol::key::Key;
 use tenure_rt::clock;
+use tenure_server::bodies::{
+    AskedPeriodBody, CoverageBody, KeptPeriodBody, PeriodBody, StatisticsBody,
+};
 use tenure_server::typed_time::TypedTime;
 
 /// How much longer than the first server each further one may take. It may be down.
@@ -26,16 +34,24 @@ pub(super) struct Pages<'a> {
     addresses: Vec<String>,
     /// The field of an answer that has the rows.
     list_name: &'static str,
-    path: String,
-    /// What the address of the next page has in addition. `None` after the last page.
-    cursor: Option<String>,
+    route: Route,
+    pager: Pager,
+    is_newest_first: bool,
     /// The period as the server has understood it.
-    period: Value,
+    period: AskedPeriodBody,
     has_reserved_rows: bool,
     /// The servers whose answers were compared, if the first one lacked a part of the history.
     compared: Vec<String>,
     /// The coverage in the last page that was not complete.
-    incomplete: Option<Value>,
+    incomplete: Option<KeptPeriodBody>,
+}
+
+/// What one server has answered.
+struct Answer {
+    page: Page,
+    coverage: CoverageBody,
+    /// The number of rows, or of the grants in statistics.
+    size: u64,
 }
 
 impl<'a> Pages<'a> {
@@ -84,25 +100,21 @@ impl<'a> Pages<'a> {
             ("item", args.item.map(|it| it.to_string())),
             ("stale", flag(args.freshness.stale)),
         ];
-        let given = own
-            .iter()
-            .chain(more)
-            .filter_map(|(name, value)| Some((name, value.as_ref()?)));
-        let query = join_with(
-            given.map(|(name, value)| format!("{name}={}", percent_encode(value))),
-            "&",
-        );
+        let addresses = http::responsive_addresses(&args.service).await?;
+        let history = Route::own_zone(&args.service).await.segment("history");
         let resource = match list_name {
-            "events" => format!("history?{query}"),
-            name => format!("history/{name}?{query}"),
+            "events" => history,
+            name => history.segment(name),
         };
+        let route = resource.fields(&own).fields(more);
         Ok(Self {
             args,
-            addresses: http::responsive_addresses(&args.service).await?,
+            addresses,
             list_name,
-            path: http::zone_path(&args.service, &resource).await,
-            cursor: Some(String::new()),
-            period: Value::Null,
+            pager: Pager::new(route.clone(), list_name, Retry::AtEachServer),
+            route,
+            is_newest_first: more.iter().any(|(name, _)| *name == "newest"),
+            period: AskedPeriodBody::default(),
             has_reserved_rows: false,
             compared: Vec::new(),
             incomplete: None,
@@ -110,42 +122,60 @@ impl<'a> Pages<'a> {
     }
 
     /// The rows of the next page, for at most `limit` claims or events. `None` after the last page.
-    pub(super) async fn next_rows(
+    pub(super) async fn next_rows<Row: DeserializeOwned>(
         &mut self,
         limit: Option<usize>,
-    ) -> Result<Option<Vec<Value>>, Exit> {
-        let Some(cursor) = &self.cursor else {
+    ) -> Result<Option<Vec<Row>>, Exit> {
+        let Some(request) = self.pager.next_request() else {
             return Ok(None);
         };
         let limit = limit.unwrap_or(HISTORY_PAGE_MAX);
-        let page = self.fetch(&format!("&limit={limit}{cursor}")).await?;
-        self.cursor = page["cursor"]
-            .as_str()
-            .map(|it| format!("&cursor={}", percent_encode(it)));
-        let rows = array_or_empty(&page[self.list_name]);
-        self.has_reserved_rows |= rows.iter().any(is_reserved_row);
-        Ok(Some(rows.to_vec()))
+        let page = self.fetch(request.route.field("limit", limit)).await?;
+        self.pager.advance(&page);
+        self.has_reserved_rows |= page.json_rows().iter().any(is_reserved_row);
+        page.rows().map(Some)
     }
 
-    /// A page with the first row.
-    pub(super) async fn peek(&mut self) -> Result<Value, Exit> {
-        self.fetch("&limit=1").await
+    /// Asks for one row, and leaves it in the list.
+    pub(super) async fn has_rows(&mut self) -> Result<bool, Exit> {
+        let page = self.fetch(self.route.clone().field("limit", 1)).await?;
+        Ok(!page.json_rows().is_empty())
     }
 
-    /// Reads the resource, with `suffix` at the end of its address.
-    pub(super) async fn fetch(&mut self, suffix: &str) -> Result<Value, Exit> {
-        let path = self.path_with(suffix);
+    /// Reads a resource that has only one page.
+    pub(super) async fn read_whole<Body: DeserializeOwned>(&mut self) -> Result<Body, Exit> {
+        read_body(&self.fetch(self.route.clone()).await?.json)
+    }
+
+    async fn fetch(&mut self, route: Route) -> Result<Page, Exit> {
         let began = clock::now();
-        let mut page = self.get_from_new_enough_server(&path).await?;
-        if self.compared.is_empty() && self.lacks_part_of_history(&page) {
+        let mut answer = self.ask_new_enough_server(&route).await?;
+        if self.compared.is_empty() && self.lacks_part_of_history(&answer) {
             let timeout = clock::now().since(began) * 2 + OTHER_SERVER_TIMEOUT;
-            page = self.find_best_answer(page, &path, timeout).await;
+            answer = self.find_best_answer(answer, &route, timeout).await;
         }
-        if page["complete"] != true {
-            self.incomplete = Some(page["coverage"].clone());
+        if !answer.coverage.complete {
+            self.incomplete = Some(answer.coverage.coverage);
         }
-        self.period = page["period"].clone();
-        Ok(page)
+        self.period = answer.coverage.period;
+        Ok(answer.page)
+    }
+
+    fn api(&self) -> Api {
+        Api::at(&self.addresses, self.args.service.timeout())
+    }
+
+    async fn ask(&self, mut api: Api, route: Route) -> Result<Answer, Exit> {
+        let page = Page::read(api.get(route).await?, self.list_name)?;
+        let size = match self.list_name {
+            "statistics" => read_body::<StatisticsBody>(&page.json)?.grants,
+            _ => page.json_rows().len() as u64,
+        };
+        Ok(Answer {
+            coverage: read_body(&page.json)?,
+            page,
+            size,
+        })
     }
 
     /// A pool without locks is `not-found` too, but only as long as the request has its labels.
@@ -153,17 +183,15 @@ impl<'a> Pages<'a> {
         if !exit.is(codes::NOT_FOUND) || self.args.labels.is_none() {
             return exit.is(codes::NOT_FOUND) || exit.is(codes::UNKNOWN_FIELD);
         }
-        let route = self.path.split('?').next().unwrap_or_default();
-        let timeout = self.args.service.timeout();
-        let answer =
-            http::get_from_any(&self.addresses, timeout, &format!("{route}?limit=1")).await;
-        answer.is_err_and(|it| it.is(codes::NOT_FOUND))
+        let route = self.route.without_fields().field("limit", 1);
+        let answer = self.ask(self.api(), route).await;
+        answer.is_err_and(|exit| exit.is(codes::NOT_FOUND))
     }
 
     /// During an upgrade, only some servers know the request.
-    async fn get_from_new_enough_server(&mut self, path: &str) -> Result<Value, Exit> {
+    async fn ask_new_enough_server(&mut self, route: &Route) -> Result<Answer, Exit> {
         for _ in 0..self.addresses.len().max(1) {
-            match http::get_from_any(&self.addresses, self.args.service.timeout(), path).await {
+            match self.ask(self.api(), route.clone()).await {
                 Err(exit) if self.is_unknown_request(&exit).await => self.addresses.rotate_left(1),
                 answer => return answer,
             }
@@ -173,41 +201,35 @@ impl<'a> Pages<'a> {
         ))
     }
 
-    fn path_with(&self, suffix: &str) -> String {
-        format!("{}{suffix}", self.path).replacen("?&", "?", 1)
-    }
-
     /// What is older than the history does not matter to the last events, if there are enough.
-    fn lacks_part_of_history(&self, page: &Value) -> bool {
-        let coverage = &page["coverage"];
-        let has_enough = self.path.contains("newest=true") && page["cursor"].is_string();
-        let lacks_part = !array_or_empty(&coverage["gaps"]).is_empty()
-            || coverage["from"].is_string() && !has_enough;
-        page["complete"] != true && coverage["off"] != true && lacks_part
+    fn lacks_part_of_history(&self, answer: &Answer) -> bool {
+        let kept = &answer.coverage.coverage;
+        let has_enough = self.is_newest_first && !answer.page.is_last();
+        let lacks_part = !kept.gaps.is_empty() || kept.from.is_some() && !has_enough;
+        !answer.coverage.complete && !kept.off && lacks_part
     }
 
     /// Asks the other servers until one has a complete answer. Otherwise takes that with the most rows.
-    async fn find_best_answer(&mut self, mut best: Value, path: &str, timeout: Duration) -> Value {
-        let rank = |page: &Value| {
-            (
-                page["complete"] == true,
-                array_or_empty(&page[self.list_name]).len(),
-                page["grants"].as_u64(),
-            )
-        };
+    async fn find_best_answer(
+        &mut self,
+        mut best: Answer,
+        route: &Route,
+        timeout: Duration,
+    ) -> Answer {
+        let rank = |answer: &Answer| (answer.coverage.complete, answer.size);
         self.compared.extend(self.addresses.first().cloned());
         let mut best_index = 0;
         for (index, address) in self.addresses.iter().enumerate().skip(1) {
-            let Ok(page) = http::get_from_any(std::slice::from_ref(address), timeout, path).await
-            else {
+            let api = Api::at(std::slice::from_ref(address), timeout);
+            let Ok(answer) = self.ask(api, route.clone()).await else {
                 continue;
             };
             self.compared.push(address.clone());
-            if rank(&page) > rank(&best) {
-                best = page;
+            if rank(&answer) > rank(&best) {
+                best = answer;
                 best_index = index;
             }
-            if best["complete"] == true {
+            if best.coverage.complete {
                 break;
             }
         }
@@ -215,12 +237,12 @@ impl<'a> Pages<'a> {
         best
     }
 
-    pub(super) const fn period(&self) -> &Value {
+    pub(super) const fn period(&self) -> &AskedPeriodBody {
         &self.period
     }
 
     pub(super) const fn has_more(&self) -> bool {
-        self.cursor.is_some()
+        self.pager.has_more()
     }
 
     /// Whether the server's history begins with the cluster, and has no gap that matters.
@@ -230,7 +252,7 @@ impl<'a> Pages<'a> {
 
     /// Repeats on standard error which times the table is about.
     pub(super) fn print_period(&self) {
-        let period = format_period(&self.period["from"], &self.period["to"]);
+        let period = format_period(self.period.from.as_deref(), self.period.to.as_deref());
         if let Some(period) = period.filter(|_| self.args.output == HistoryFormat::Table) {
             eprintln!("tenure: {period}");
         }
@@ -247,13 +269,13 @@ impl<'a> Pages<'a> {
         {
             return false;
         }
-        let path = self.path_with(&format!("&reserved=true&limit={HISTORY_PAGE_MAX}"));
-        let page = http::get_from_any(&self.addresses, self.args.service.timeout(), &path).await;
-        page.is_ok_and(|page| {
-            array_or_empty(&page[self.list_name])
-                .iter()
-                .any(is_reserved_row)
-        })
+        let route = self
+            .route
+            .clone()
+            .field("reserved", true)
+            .field("limit", HISTORY_PAGE_MAX);
+        let answer = self.ask(self.api(), route).await;
+        answer.is_ok_and(|answer| answer.page.json_rows().iter().any(is_reserved_row))
     }
 
     /// Says on standard error that the answers may be outdated, or may lack something. If
@@ -270,24 +292,25 @@ impl<'a> Pages<'a> {
         let Some(coverage) = &self.incomplete else {
             return;
         };
-        if coverage["off"] == true {
+        if coverage.off {
             return eprintln!(
                 "tenure: the answer may be incomplete, because the history is turned off (`tenure config show`), or some servers run a version without it"
             );
         }
-        let start = Some(&coverage["from"]).filter(|from| reaches_start && from.is_string());
+        let start = coverage.from.as_deref().filter(|_| reaches_start);
         let start = start.map(|from| format!("it begins at {}", format_local_time(from)));
-        let periods = |field: &str, problem: &'static str| {
-            array_or_empty(&coverage[field]).iter().map(move |period| {
-                let [from, to] = [&period["from"], &period["to"]].map(format_local_time);
-                format!("{problem} from {from} to {to}")
-            })
+        let describe = |problem: &str, period: &PeriodBody| {
+            let from = format_local_time(&period.from);
+            format!("{problem} from {from} to {}", format_local_time(&period.to))
         };
-        let gaps = periods("gaps", "it has a gap");
-        let unreliable = periods(
-            "unreliable",
-            "a clock was set back, so holders may be wrong",
-        );
+        let gaps = coverage
+            .gaps
+            .iter()
+            .map(|gap| describe("it has a gap", gap));
+        let unreliable = coverage
+            .unreliable
+            .iter()
+            .map(|period| describe("a clock was set back, so holders may be wrong", period));
         let lacks = join_with(start.into_iter().chain(gaps).chain(unreliable), "; ");
         if !lacks.is_empty() {
             let server = self.addresses.first().map_or("", String::as_str);
@@ -306,7 +329,13 @@ impl<'a> Pages<'a> {
 
 /// Whether a row is about a limit, a work queue or the configuration.
 fn is_reserved_row(row: &Value) -> bool {
+    /// What the rows of all lists have in common.
+    #[derive(Default, Deserialize)]
+    struct Subject {
+        lock: String,
+    }
+    let subject = Subject::deserialize(row).unwrap_or_default();
     let is_reserved = |name: &str| name.starts_with('_') && name != "_path";
-    let key = Key::from_text(str_or_empty(&row["lock"])).ok();
+    let key = Key::from_text(&subject.lock).ok();
     key.is_none_or(|key| key.pairs().iter().any(|(name, _)| is_reserved(name)))
 }

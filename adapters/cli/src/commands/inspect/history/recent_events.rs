@@ -9,6 +9,7 @@ use crate::connect::native_client::connect_client;
 use crate::connect::{http, ingress};
 use crate::output::exit::Exit;
 use crate::output::print::{OutputFormat, warn_if_stale};
+use serde::de::IgnoredAny;
 use std::time::Duration;
 use tenure_client::{DetailedEventPage, EventId, EventQuery, Seen};
 use tenure_rt::clock;
@@ -42,7 +43,7 @@ async fn read_last_events_if_reachable(args: &HistoryArgs) -> Result<LastEvents<
         return read_last_events(args).await;
     }
     let timeout = args.service.patience.unwrap_or(HTTP_TIMEOUT);
-    let health = clock::timeout(timeout, http::get(&args.service, "/healthz")).await;
+    let health = clock::timeout(timeout, http::get::<IgnoredAny>(&args.service, "/healthz")).await;
     health.ok_or_else(|| Exit::refused("no HTTP port answers"))??;
     read_last_events(args).await
 }

@@ -8,28 +8,30 @@ use crate::output::escape::terminal_safe_text;
 use crate::output::exit::Exit;
 use crate::output::lock_fields::format_lock_name;
 use crate::output::print::print_lines;
-use crate::output::response_reader::{safe_json_text, str_or_empty};
+use crate::output::response_reader::{Document, safe_text, safe_text_or_empty};
 use crate::output::table::terminal_width;
 use crate::output::text::join_with;
 use serde_json::Value;
+use std::borrow::Cow;
 use tenure_core::protocol::key::{Key, KeyKind, Value as PairValue};
+use tenure_server::bodies::ModeBody;
 
 /// The fields that are times. They have the server's form, and need no protection in CSV.
 const TIMES: [&str; 3] = ["time", "began", "ended"];
 
 /// Prints rows, page by page.
-pub(super) struct RowPrinter {
+pub(super) struct RowPrinter<Body> {
     format: HistoryFormat,
-    table: RowTable,
+    table: RowTable<Document<Body>>,
     /// The fields that CSV has.
     fields: &'static [&'static str],
     has_header: bool,
 }
 
-impl RowPrinter {
+impl<Body> RowPrinter<Body> {
     pub(super) fn new(
         format: HistoryFormat,
-        columns: Vec<Column>,
+        columns: Vec<Column<Document<Body>>>,
         fields: &'static [&'static str],
     ) -> Self {
         Self {
@@ -40,7 +42,7 @@ impl RowPrinter {
         }
     }
 
-    pub(super) fn print(&mut self, rows: &[Value]) -> Result<(), Exit> {
+    pub(super) fn print(&mut self, rows: &[Document<Body>]) -> Result<(), Exit> {
         match self.format {
             HistoryFormat::Table => print_lines(self.table.format_page(rows)),
             HistoryFormat::Json => print_lines(rows),
@@ -48,8 +50,12 @@ impl RowPrinter {
                 if !std::mem::replace(&mut self.has_header, true) {
                     print_csv_header(self.fields)?;
                 }
-                let print = |row: &Value| {
-                    print_csv_row(self.fields.iter().map(|it| csv_cell(it, &row[it])))
+                let print = |row: &Document<Body>| {
+                    print_csv_row(
+                        self.fields
+                            .iter()
+                            .map(|field| csv_cell(field, &row.json[field])),
+                    )
                 };
                 rows.iter().try_for_each(print)
             }
@@ -69,22 +75,24 @@ fn csv_cell(field: &str, value: &Value) -> String {
 }
 
 /// The column of the lock. A terminal does without it if the command names one.
-pub(super) fn lock_column(args: &HistoryArgs) -> Option<Column> {
-    let kind = ColumnKind::Name(|row| match row["other_locks"].as_u64() {
-        _ if rows_have_users() && row["labels"].is_string() && row["outcome"] != "granted" => {
-            format!("pool {}", safe_json_text(&row["labels"]))
-        }
-        None | Some(0) => format_row_lock(&row["lock"]),
-        Some(others) => format!("{} (+{others})", format_row_lock(&row["lock"])),
-    });
+pub(super) fn lock_column<Row>(
+    args: &HistoryArgs,
+    cell: fn(&Row) -> String,
+) -> Option<Column<Row>> {
     let is_needed = args.of.name.is_none() || terminal_width().is_none();
-    is_needed.then_some(Column { head: "LOCK", kind })
+    is_needed.then(|| Column::new("LOCK", ColumnKind::Name(cell)))
+}
+
+/// A terminal shows the pool of a claim that was not granted, instead of its lock.
+pub(super) fn format_row_pool(labels: Option<&str>, outcome: Option<&str>) -> Option<String> {
+    let labels = labels.filter(|_| rows_have_users() && outcome != Some("granted"))?;
+    Some(format!("pool {}", safe_text(labels)))
 }
 
 /// The name of a lock, without the encoding of claims for limits and of channels.
-pub(super) fn format_row_lock(name: &Value) -> String {
-    let Ok(key) = Key::from_text(str_or_empty(name)) else {
-        return safe_json_text(name);
+pub(super) fn format_row_lock(name: &str) -> String {
+    let Ok(key) = Key::from_text(name) else {
+        return safe_text(name);
     };
     let subject = match key.kind() {
         KeyKind::Limited => "limits".to_owned(),
@@ -107,23 +115,23 @@ pub(super) fn format_row_lock(name: &Value) -> String {
 }
 
 /// The user, and on a terminal the owner.
-pub(super) fn format_row_user(row: &Value) -> String {
-    let mut text = safe_json_text(&row["user"]);
-    if row["owner"].is_string() && rows_have_users() {
-        text += &format!(" (owner {})", safe_json_text(&row["owner"]));
+pub(super) fn format_row_user(user: Option<&str>, owner: Option<&str>) -> String {
+    let mut text = safe_text_or_empty(user);
+    if let Some(owner) = owner.filter(|_| rows_have_users()) {
+        text += &format!(" (owner {})", safe_text(owner));
     }
     text.trim_start().to_owned()
 }
 
-pub(super) fn format_row_mode(row: &Value) -> String {
-    match (row["permits"].as_u64(), row["capacity"].as_u64()) {
+pub(super) fn format_row_mode(mode: &ModeBody) -> String {
+    match (mode.permits, mode.capacity) {
         (Some(permits), Some(capacity)) => format!("{permits} of {capacity}"),
-        _ => safe_json_text(&row["mode"]),
+        _ => safe_text(&mode.mode),
     }
 }
 
 /// The operator and the reason, or the description of a change.
-pub(super) fn format_row_cause(row: &Value) -> String {
-    let parts = ["by", "reason", "detail"].map(|name| safe_json_text(&row[name]));
-    join_with(parts.into_iter().filter(|part| !part.is_empty()), ": ")
+pub(super) fn format_row_cause(parts: &[&Option<Cow<str>>]) -> String {
+    let parts = parts.iter().map(|part| safe_text_or_empty(part.as_deref()));
+    join_with(parts.filter(|part| !part.is_empty()), ": ")
 }

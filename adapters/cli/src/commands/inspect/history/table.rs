@@ -8,7 +8,6 @@ use super::local_time::{format_local_time, format_zone, to_local_time};
 use crate::output::escape::escape_invisible;
 use crate::output::table::{pad_to_width, truncate_to_width};
 use crate::output::text::join_with;
-use serde_json::Value;
 use std::collections::BTreeSet;
 use tenure_core::base::limits::HOLDER_BYTES_MAX;
 use unicode_width::UnicodeWidthStr as _;
@@ -18,45 +17,49 @@ const GAP: &str = "  ";
 const NAME_WIDTH_MIN: usize = 14;
 
 /// A column, with the way to its cells.
-#[derive(Clone, Copy)]
-pub(super) struct Column {
-    pub(super) head: &'static str,
-    pub(super) kind: ColumnKind,
+pub(super) struct Column<Row> {
+    head: &'static str,
+    kind: ColumnKind<Row>,
 }
 
-#[derive(Clone, Copy)]
-pub(super) enum ColumnKind {
-    /// The time in this field.
-    Time(&'static str),
+impl<Row> Column<Row> {
+    pub(super) const fn new(head: &'static str, kind: ColumnKind<Row>) -> Self {
+        Self { head, kind }
+    }
+}
+
+pub(super) enum ColumnKind<Row> {
+    /// A time, in the server's form.
+    Time(fn(&Row) -> Option<&str>),
     /// It is never cut.
-    Fixed(fn(&Value) -> String),
+    Fixed(fn(&Row) -> String),
     /// It may lose its beginning, since names differ at their ends.
-    Name(fn(&Value) -> String),
+    Name(fn(&Row) -> String),
     /// It goes if the terminal is too narrow, the last one first.
-    Optional(fn(&Value) -> String),
+    Optional(fn(&Row) -> String),
     /// Text for people. It may move below its row.
-    Reason(fn(&Value) -> String),
+    Reason(fn(&Row) -> String),
 }
 
 /// A column of one page.
-struct FilledColumn {
-    kind: ColumnKind,
+struct FilledColumn<'a, Row> {
+    kind: &'a ColumnKind<Row>,
     head: String,
     cells: Vec<String>,
     width: usize,
 }
 
 /// Formats rows page by page.
-pub(super) struct RowTable {
-    columns: Vec<Column>,
+pub(super) struct RowTable<Row> {
+    columns: Vec<Column<Row>>,
     /// The width of the terminal, if there is one.
     width_max: Option<usize>,
     /// The lines above the last page. They are repeated only if they change.
     heading: Vec<String>,
 }
 
-impl RowTable {
-    pub(super) const fn new(columns: Vec<Column>, width_max: Option<usize>) -> Self {
+impl<Row> RowTable<Row> {
+    pub(super) const fn new(columns: Vec<Column<Row>>, width_max: Option<usize>) -> Self {
         Self {
             columns,
             width_max,
@@ -64,7 +67,7 @@ impl RowTable {
         }
     }
 
-    pub(super) fn format_page(&mut self, rows: &[Value]) -> Vec<String> {
+    pub(super) fn format_page(&mut self, rows: &[Row]) -> Vec<String> {
         if rows.is_empty() && !self.heading.is_empty() {
             return Vec::new();
         }
@@ -72,12 +75,12 @@ impl RowTable {
         let mut columns = Vec::from_iter(
             self.columns
                 .iter()
-                .map(|it| FilledColumn::new(*it, rows, day.is_some())),
+                .map(|column| FilledColumn::new(column, rows, day.is_some())),
         );
         let reasons = self
             .width_max
             .and_then(|width| fit_columns(&mut columns, width));
-        let format_line = |cell: &dyn Fn(&FilledColumn) -> &str| {
+        let format_line = |cell: &dyn for<'c> Fn(&'c FilledColumn<Row>) -> &'c str| {
             let cells = columns.iter().map(|it| match self.width_max {
                 Some(_) => pad_to_width(&cut_name(cell(it), it.width), it.width),
                 None => pad_to_width(cell(it), it.width),
@@ -100,42 +103,44 @@ impl RowTable {
     }
 
     /// The date and the zone, if all times have the same.
-    fn common_day(&self, rows: &[Value]) -> Option<String> {
-        let fields = self.columns.iter().filter_map(|it| match it.kind {
-            ColumnKind::Time(field) => Some(field),
+    fn common_day(&self, rows: &[Row]) -> Option<String> {
+        let time_columns = self.columns.iter().filter_map(|column| match column.kind {
+            ColumnKind::Time(time_of) => Some(time_of),
             _ => None,
         });
-        let times = fields.flat_map(|field| {
-            rows.iter()
-                .filter_map(move |row| to_local_time(&row[field]))
-        });
+        let times = time_columns
+            .flat_map(|time_of| rows.iter().filter_map(time_of))
+            .filter_map(to_local_time);
         let mut days =
             BTreeSet::from_iter(times.map(|it| format!("{} {}", it.date(), format_zone(&it))));
         days.pop_first().filter(|_| days.is_empty())
     }
 }
 
-impl FilledColumn {
-    fn new(column: Column, rows: &[Value], omits_day: bool) -> Self {
+impl<'a, Row> FilledColumn<'a, Row> {
+    fn new(column: &'a Column<Row>, rows: &[Row], omits_day: bool) -> Self {
         let mut head = column.head.to_owned();
         let cells: Vec<String> = match column.kind {
-            ColumnKind::Time(field) if omits_day => {
-                let clock = |row: &Value| {
-                    to_local_time(&row[field]).map(|it| it.strftime("%H:%M:%S").to_string())
+            ColumnKind::Time(time_of) if omits_day => {
+                let clock = |row: &Row| {
+                    to_local_time(time_of(row)?).map(|time| time.strftime("%H:%M:%S").to_string())
                 };
                 rows.iter()
                     .map(|row| clock(row).unwrap_or_default())
                     .collect()
             }
-            ColumnKind::Time(field) => {
-                let zone = |row: &Value| to_local_time(&row[field]).map(|it| format_zone(&it));
+            ColumnKind::Time(time_of) => {
+                let zone = |row: &Row| to_local_time(time_of(row)?).map(|time| format_zone(&time));
                 let zones = BTreeSet::from_iter(rows.iter().filter_map(zone));
                 if let (Some(zone), 1) = (zones.first(), zones.len()) {
                     head = format!("{head} ({zone})");
                 }
-                let cell = |row: &Value| match zone(row).filter(|_| zones.len() > 1) {
-                    Some(zone) => format!("{} {zone}", format_local_time(&row[field])),
-                    None => format_local_time(&row[field]),
+                let cell = |row: &Row| {
+                    let time = format_local_time(time_of(row).unwrap_or_default());
+                    match zone(row).filter(|_| zones.len() > 1) {
+                        Some(zone) => format!("{time} {zone}"),
+                        None => time,
+                    }
                 };
                 rows.iter().map(cell).collect()
             }
@@ -153,7 +158,7 @@ impl FilledColumn {
             _ => widest.min(HOLDER_BYTES_MAX),
         };
         Self {
-            kind: column.kind,
+            kind: &column.kind,
             width: width.max(head.width()),
             head,
             cells,
@@ -168,8 +173,11 @@ impl FilledColumn {
 }
 
 /// Drops and narrows columns until they fit. Returns that of the reasons if it has to go below the rows.
-fn fit_columns(columns: &mut Vec<FilledColumn>, width_max: usize) -> Option<FilledColumn> {
-    let excess = |columns: &[FilledColumn]| {
+fn fit_columns<'a, Row>(
+    columns: &mut Vec<FilledColumn<'a, Row>>,
+    width_max: usize,
+) -> Option<FilledColumn<'a, Row>> {
+    let excess = |columns: &[FilledColumn<Row>]| {
         let width: usize = columns.iter().map(|it| it.width + GAP.len()).sum();
         width.saturating_sub(width_max + GAP.len())
     };
@@ -219,16 +227,11 @@ fn cut_name(name: &str, width: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::output::response_reader::safe_json_text;
-    use serde_json::json;
 
     fn lines(width: Option<usize>) -> Vec<String> {
-        let column = |head, kind| Column { head, kind };
+        let column = Column::<String>::new;
         let columns = vec![
-            column(
-                "HOLDER",
-                ColumnKind::Name(|row| safe_json_text(&row["holder"])),
-            ),
+            column("HOLDER", ColumnKind::Name(String::clone)),
             column("END", ColumnKind::Fixed(|_| "forced".to_owned())),
             column("MODE", ColumnKind::Optional(|_| "exclusive".to_owned())),
             column(
@@ -237,8 +240,7 @@ mod tests {
             ),
             column("WHY", ColumnKind::Reason(|_| "olga: it hangs".to_owned())),
         ];
-        RowTable::new(columns, width)
-            .format_page(&[json!({"holder": "gitlab/shop/payments/jobs/881977"})])
+        RowTable::new(columns, width).format_page(&["gitlab/shop/payments/jobs/881977".to_owned()])
     }
 
     #[test]

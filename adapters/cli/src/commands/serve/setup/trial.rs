@@ -4,7 +4,7 @@ use super::package::{self, CONFIG, DATA, SUPERBLOCK};
 use crate::connect::probe;
 use crate::output::exit::{Code, Exit};
 use crate::output::print::print_line;
-use crate::output::response_reader::array_or_empty;
+use crate::output::response_reader::read_body;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, chown};
@@ -14,6 +14,7 @@ use tenure_rt::clock;
 use tenure_rt::net::Dialer;
 use tenure_server::Settings;
 use tenure_server::backup::{Backup, OfflineBackupError, save_from_data_dir};
+use tenure_server::bodies::ConfigBody;
 use tenure_server::client::{HttpRequest, send_to_host};
 
 pub(super) const CONFIG_TEXT: &str = include_str!("../../../../../packaging/debian/tenure.toml");
@@ -58,8 +59,9 @@ async fn reports_locks(server: &Member) -> bool {
         send_to_host(&Dialer::PLAIN, &server.http, &request),
     );
     let (_, config) = answer.await.and_then(Result::ok).unwrap_or_default();
-    let mut zones = array_or_empty(&config["zones"]).iter();
-    zones.any(|zone| zone["used"]["locks"].as_u64() > Some(0))
+    let config = read_body::<ConfigBody>(&config).unwrap_or_default();
+    let mut uses = config.zones.iter().flat_map(|zone| &zone.used);
+    uses.any(|used| used.locks > 0)
 }
 
 fn has_stored_locks() -> Result<bool, Exit> {

@@ -24,9 +24,9 @@ documents! {
     }
 
     /// A time in which a lock kept claims out, whether it had a holder or not.
-    struct ClosureBody<'a> of(period: &'a ClosurePeriod) {
+    pub struct ClosureBody<'a> of(period: &'a ClosurePeriod) {
         /// `taint`, `minimum_time`, `lock_delay` or `rate`.
-        kind: &'static str = period.closure.kind.name(),
+        kind: Cow<'static, str> = period.closure.kind.name().into(),
         lock?: Option<String> = period.lock.path_prefix().is_none().then(|| period.lock.to_string()),
         /// In place of `lock`: all paths that begin with this were closed.
         prefix?: Option<String> = period.lock.path_prefix(),

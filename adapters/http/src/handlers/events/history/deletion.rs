@@ -15,7 +15,7 @@ requests! {
 
 documents! {
     /// What a change of the history's limits would delete on the answering server.
-    struct DeletionBody of(events: u64) {
+    pub struct DeletionBody of(events: u64) {
         /// About so many events, in all zones.
         events: u64,
     }

@@ -36,7 +36,7 @@ documents! {
     }
 
     /// One lock of a grant.
-    struct PastGrantBody<'a> of(fence: Fence, grant: &'a GrantPeriod, key: &Key, held_mode: Mode, end: Option<&'a ClaimEnd>) {
+    pub struct PastGrantBody<'a> of(fence: Fence, grant: &'a GrantPeriod, key: &Key, held_mode: Mode, end: Option<&'a ClaimEnd>) {
         lock: String = key.to_string(),
         /// The mode at the start of the period, or of the grant.
         #[serde(flatten)]
@@ -54,11 +54,11 @@ documents! {
         ended?: Option<String> = end.map(|it| format_time(it.time)),
         held_ms?: Option<u64> = end.map(|it| millis(it.time.since(grant.began))),
         /// The event that ended it: `released`, `replaced`, `expired`, `forced` or `killed`.
-        end?: Option<&'static str> = end.map(|it| it.event.name()),
+        end?: Option<Cow<'static, str>> = end.map(|it| it.event.name()).map(Cow::from),
         /// How it ended: like `end`, or `transferred`, `adopted`, `revoked`, `done`, `failed` or `used`.
-        outcome?: Option<&'static str> = end.map(|it| it.outcome.name()),
-        by?: Option<&'a str> = end.and_then(ClaimEnd::by),
-        reason?: Option<&'a str> = end.and_then(ClaimEnd::reason),
+        outcome?: Option<Cow<'static, str>> = end.map(|it| it.outcome.name()).map(Cow::from),
+        by?: Option<Cow<'a, str>> = end.and_then(ClaimEnd::by).map(Cow::from),
+        reason?: Option<Cow<'a, str>> = end.and_then(ClaimEnd::reason).map(Cow::from),
         /// The item of a worker's grant.
         item?: Option<String> = grant.attempt.map(|it| it.item.to_string()),
         /// The number of that attempt.

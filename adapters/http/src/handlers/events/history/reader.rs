@@ -24,7 +24,7 @@ use tenure_rt::clock;
 documents! {
     // Part of every answer from the history. This is no `///` comment, since that would replace the
     // descriptions of those in the schema.
-    struct CoverageBody {
+    pub struct CoverageBody {
         /// The time of the answering server.
         now: String,
         /// Whether nothing that belongs to the answer can be missing.
@@ -34,7 +34,7 @@ documents! {
     }
 
     /// The times that the request has asked for, with both ends.
-    struct AskedPeriodBody of(selection: &Selection, now: TimeOfDay) {
+    pub struct AskedPeriodBody of(selection: &Selection, now: TimeOfDay) {
         /// Absent if the period has no start.
         from?: Option<String> = Some(selection.period.from)
             .filter(|from| *from > TimeOfDay::ZERO)
@@ -46,7 +46,7 @@ documents! {
     }
 
     /// The times for which the answering server has the history.
-    struct KeptPeriodBody of(coverage: &Coverage, access: &HistoryAccess, off: bool) {
+    pub struct KeptPeriodBody of(coverage: &Coverage, access: &HistoryAccess, off: bool) {
         /// The history is turned off, or some servers run a version without it.
         off?: bool,
         /// Its history begins after this time. Absent if it begins with the cluster.
@@ -58,7 +58,7 @@ documents! {
     }
 
     /// A period, with both its ends.
-    struct PeriodBody of(from: TimeOfDay, to: TimeOfDay) {
+    pub struct PeriodBody of(from: TimeOfDay, to: TimeOfDay) {
         from: String = format_time(from),
         to: String = format_time(to),
     }

@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::request::params::requests;
 use crate::response::json_document::{documents, utf8_lossy};
 use crate::response::problem::HandlerResult;
+use std::borrow::Cow;
 use std::time::Duration;
 use tenure_core::base::limits::HISTORY_PAGE_MAX;
 use tenure_core::base::time::TimeOfDay;
@@ -31,7 +32,7 @@ requests! {
 
 documents! {
     /// The statistics of a period.
-    struct StatisticsBody of(found: &Statistics, is_of_queue: bool, shortened: bool, locks: Option<usize>, coverage: CoverageBody) {
+    pub struct StatisticsBody of(found: &Statistics, is_of_queue: bool, shortened: bool, locks: Option<usize>, coverage: CoverageBody) {
         from: String = format_time(found.period.from),
         to: String = format_time(found.period.to),
         /// The requested period has too many events, so this one begins later.
@@ -44,7 +45,8 @@ documents! {
         /// Their wait times, including those of zero.
         wait_ms?: Option<PercentilesBody> = found.wait.map(PercentilesBody::of),
         /// The waits that ended in the period without a grant.
-        failed_waits: u64 = found.failed_waits,
+        #[schemars(with = "u64")] // only older servers omit it
+        failed_waits: Option<u64> = Some(found.failed_waits),
         /// How many of them lasted until their timeout.
         timed_out: u64 = found.timed_out,
         /// Their durations.
@@ -63,9 +65,11 @@ documents! {
             found.most_waited.iter().map(|(lock, waits)| LockWaitsBody::of(lock, *waits)).collect(),
         /// With `lock` or `labels`: the number of locks.
         locks?: Option<usize>,
-        overlap: OverlapBody = OverlapBody::of(found.overlap),
+        #[schemars(with = "OverlapBody")] // only older servers omit it
+        overlap: Option<OverlapBody> = Some(OverlapBody::of(found.overlap)),
         /// The requests that a taint, a limit or a gate refused at once.
-        refused: u64 = found.refusals.count,
+        #[schemars(with = "u64")] // only older servers omit it
+        refused: Option<u64> = Some(found.refusals.count),
         /// Their 100 largest groups.
         refusals: Vec<RefusalGroupBody> = found.refusals.groups.iter().map(RefusalGroupBody::of).collect(),
         /// There were too many different refusals, so some may be missing.
@@ -76,7 +80,7 @@ documents! {
     }
 
     /// The intervals that overlap the period, with those that still last.
-    struct OverlapBody of(overlap: Overlap) {
+    pub struct OverlapBody of(overlap: Overlap) {
         /// A grant counts for each of its locks.
         held: IntervalsBody = IntervalsBody::of(overlap.held),
         /// A claim counts once.
@@ -88,7 +92,7 @@ documents! {
     }
 
     /// The totals of some intervals.
-    struct IntervalsBody of(totals: IntervalTotals) {
+    pub struct IntervalsBody of(totals: IntervalTotals) {
         count: u64 = totals.count,
         /// The sum of their parts within the period.
         total_ms: u64 = totals.total_ms,
@@ -97,14 +101,14 @@ documents! {
     }
 
     /// The refusals of one user at one lock.
-    struct RefusalGroupBody of(group: &RefusalGroup) {
+    pub struct RefusalGroupBody of(group: &RefusalGroup) {
         lock: String = group.lock.to_string(),
         /// `tainted`, `limited` or `fence-behind`.
-        code: &'static str = match group.counts.kind {
+        code: Cow<'static, str> = Cow::from(match group.counts.kind {
             RefusalKind::Tainted => codes::TAINTED.name,
             RefusalKind::Limited => codes::LIMITED.name,
             RefusalKind::FenceBehind => codes::FENCE_BEHIND.name,
-        },
+        }),
         user?: Option<String> = non_empty_text(&group.user).map(String::from),
         /// The taints, the name of the limit, or the number of the gate.
         reason: String = utf8_lossy(&group.reason).into(),
@@ -116,14 +120,14 @@ documents! {
     }
 
     /// Durations in milliseconds. The percentiles are right to 1 %.
-    struct PercentilesBody of(durations: Percentiles) {
+    pub struct PercentilesBody of(durations: Percentiles) {
         median: u64 = durations.median,
         p99: u64 = durations.p99,
         max: u64 = durations.max,
     }
 
     /// The events of a queue's items in the period.
-    struct ItemCountsBody of(items: ItemCounts) {
+    pub struct ItemCountsBody of(items: ItemCounts) {
         pushed: u64 = items.pushed,
         done: u64 = items.done,
         /// The attempts that failed, or whose worker lost its item.
@@ -136,7 +140,7 @@ documents! {
     }
 
     /// The waits for one lock that ended in the period.
-    struct LockWaitsBody of(lock: &Key, waits: LockWaits) {
+    pub struct LockWaitsBody of(lock: &Key, waits: LockWaits) {
         lock: String = lock.to_string(),
         waits: u64 = waits.count,
         /// Their sum.
@@ -144,7 +148,7 @@ documents! {
     }
 
     /// One step of the period.
-    struct StepBody of(step: &Step, is_of_queue: bool) {
+    pub struct StepBody of(step: &Step, is_of_queue: bool) {
         /// Its start.
         time: String = format_time(step.time),
         grants: u64 = step.grants,

@@ -35,7 +35,7 @@ documents! {
     }
 
     /// The wait of a claim for one lock.
-    struct PastWaitBody<'a> of(id: TicketId, wait: &'a WaitPeriod, key: &Key, of_lock: &'a LockWait, now: TimeOfDay) {
+    pub struct PastWaitBody<'a> of(id: TicketId, wait: &'a WaitPeriod, key: &Key, of_lock: &'a LockWait, now: TimeOfDay) {
         lock: String = key.to_string(),
         #[serde(flatten)]
         mode: ModeBody = ModeBody::from_mode(of_lock.mode),
@@ -53,9 +53,9 @@ documents! {
         /// Until its end, or until the present.
         waited_ms: u64 = millis(of_lock.end.as_ref().map_or(now, |it| it.time).since(wait.began)),
         /// How it ended: `granted`, `timed_out`, `cancelled`, `abandoned`, `refused`, `skipped` or `unknown`.
-        outcome?: Option<&'static str> = of_lock.end.as_ref().map(|it| it.outcome.name()),
-        by?: Option<&'a str> = of_lock.end.as_ref().and_then(ClaimEnd::by),
-        reason?: Option<&'a str> = of_lock.end.as_ref().and_then(ClaimEnd::reason),
+        outcome?: Option<Cow<'static, str>> = of_lock.end.as_ref().map(|it| it.outcome.name()).map(Cow::from),
+        by?: Option<Cow<'a, str>> = of_lock.end.as_ref().and_then(ClaimEnd::by).map(Cow::from),
+        reason?: Option<Cow<'a, str>> = of_lock.end.as_ref().and_then(ClaimEnd::reason).map(Cow::from),
     }
 }
 

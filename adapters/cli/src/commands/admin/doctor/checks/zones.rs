@@ -13,6 +13,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
     let mut checks = Vec::from_iter(freeze_ms.map(check_restore_freeze));
     for ZoneBody { settings, used } in zones {
         checks.extend(check_closed_zone(settings).filter(|_| freeze_ms.is_none()));
+        let used = used.clone().unwrap_or_default();
         checks.extend(
             used.crowded_by
                 .iter()
