@@ -23,7 +23,7 @@ pub use crate::handlers::groups::{GroupBody, GroupsBody, MoveBody};
 pub use crate::handlers::lock_bodies::{HolderBody, LockBody, LocksBody};
 pub use crate::handlers::locks::verify::VerifiedBody;
 pub use crate::handlers::members::{InvitedBody, NewBody};
-pub use crate::handlers::server_status::{ServerBody, StatusBody};
+pub use crate::handlers::server_status::{ServerBody, ServerErrorKind, StatusBody};
 pub use crate::handlers::sessions::SessionBody;
 pub use crate::handlers::tickets::BlockedBody;
 pub use crate::handlers::users::{

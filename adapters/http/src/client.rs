@@ -163,6 +163,31 @@ pub fn is_answer_lost(error: &io::Error) -> bool {
         .is_some_and(|cause| cause.is::<AnswerLost>())
 }
 
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct UnknownHost(io::Error);
+
+/// Whether [`send_to_host`] returned this error because the name has no address.
+pub(crate) fn is_unknown_host(error: &io::Error) -> bool {
+    error
+        .get_ref()
+        .is_some_and(|cause| cause.is::<UnknownHost>())
+}
+
+/// An answer that no server of Tenure sends.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct ForeignAnswer(String);
+
+/// Whether [`send_to_host`] returned this error because another program has answered.
+pub(crate) fn is_foreign_answer(error: &io::Error) -> bool {
+    let lost = error
+        .get_ref()
+        .and_then(|cause| cause.downcast_ref::<AnswerLost>());
+    lost.and_then(|lost| lost.0.get_ref())
+        .is_some_and(|cause| cause.is::<ForeignAnswer>())
+}
+
 /// Sends a request to the server `name`. If the name has several addresses, the first one that can
 /// be reached is used. Returns the status and the document.
 ///
@@ -177,7 +202,8 @@ pub async fn send_to_host(
     name: &str,
     request: &HttpRequest<'_>,
 ) -> io::Result<(u16, Value)> {
-    let addresses = dialer.resolve(name).await?;
+    let addresses = dialer.resolve(name).await;
+    let addresses = addresses.map_err(|error| io::Error::new(error.kind(), UnknownHost(error)))?;
     let mut request = HttpRequest {
         sent_after: (request.method != "GET").then_some(0),
         ..*request
@@ -419,9 +445,9 @@ impl Download {
         let location = self.0.headers().get(LOCATION);
         let location = location.and_then(|to| to.to_str().ok());
         let redirect = location.map_or_else(String::new, |to| format!(" (a redirect to {to})"));
-        io::Error::other(format!(
+        io::Error::other(ForeignAnswer(format!(
             "the answer is HTTP {status}{redirect}, and not from Tenure: check the address, and any proxy in between"
-        ))
+        )))
     }
 }
 
@@ -432,7 +458,9 @@ fn to_io_error(error: hyper::Error) -> io::Error {
     }
     match std::error::Error::source(&error).and_then(|it| it.downcast_ref::<io::Error>()) {
         Some(cause) => io::Error::new(cause.kind(), cause.to_string()),
-        None if error.is_parse() => io::Error::other("the answer is not HTTP: check the port"),
+        None if error.is_parse() => io::Error::other(ForeignAnswer(
+            "the answer is not HTTP: check the port".to_owned(),
+        )),
         None => io::Error::other(error),
     }
 }

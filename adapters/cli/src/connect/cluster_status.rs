@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::ids::ClusterId;
 use tenure_rt::spawn;
-use tenure_server::bodies::{ServerBody, StatusBody};
+use tenure_server::bodies::{ServerBody, ServerErrorKind, StatusBody};
 
 /// The time limit for one server. It asks the others, and waits a second for each.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -67,6 +67,7 @@ impl ClusterState {
             // A server of an earlier version reports the status of any server at a member's address.
             if let Some(other) = server.status.take_if(|it| ![0, server.id].contains(&it.id)) {
                 server.error = Some(format!("server {} answers at its address", other.id));
+                server.error_kind = Some(ServerErrorKind::OtherMember);
             }
             let known = all.get(&server.id);
             if known.is_none_or(|known| known.status.is_none() || detail(known) < detail(&server)) {

@@ -1,7 +1,7 @@
 //! The status of each server, as that server reports it. These are the numbers of the metrics, for
 //! people and their tools.
 
-use crate::client::{HttpRequest, send_to_host};
+use crate::client::{HttpRequest, is_foreign_answer, is_unknown_host, send_to_host};
 use crate::context::{AppState, Context};
 use crate::handlers::config::change::format_config_hash;
 use crate::handlers::config::role_name;
@@ -9,8 +9,12 @@ use crate::response::json_document::{documents, json_ok_without_slot};
 use crate::response::problem::{HandlerResult, Problem};
 use crate::state::token_derived_keys::Keyring;
 use prometheus::proto::{Metric, MetricFamily};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use serde_json::value::to_raw_value;
 use std::borrow::Cow;
+use std::fmt::Display;
+use std::io;
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{NodeId, TraceId};
@@ -153,15 +157,61 @@ documents! {
     }
 
     /// A member and the status that it reported.
-    pub struct ServerBody of(member: Member, answer: Result<StatusBody, String>) {
+    pub struct ServerBody of(member: Member, answer: Result<StatusBody, ServerError>) {
         id: u64 = member.node.get(),
         http: String = member.http,
         location: String = member.location,
         role: Cow<'static, str> = role_name(member.role).into(),
         status?: Option<StatusBody> = answer.as_ref().ok().cloned(),
         /// Why there is no status.
-        error?: Option<String> = answer.err(),
+        error?: Option<String> = answer.as_ref().err().map(|error| error.text.clone()),
+        /// The cause of `error`. Servers before version 0.6 omit it, and later ones may add values.
+        #[serde(deserialize_with = "crate::response::json_document::none_if_unreadable")]
+        error_kind?: Option<ServerErrorKind> = answer.err().map(|error| error.kind),
     }
+}
+
+/// Why a server has not reported its status.
+#[derive(Clone, Copy, Debug, Deserialize, JsonSchema, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[schemars(inline)]
+#[expect(missing_docs, reason = "the schema needs no descriptions of these")]
+pub enum ServerErrorKind {
+    ConnectionRefused,
+    TimedOut,
+    Unreachable,
+    UnknownHost,
+    OtherCluster,
+    OtherMember,
+    OtherProgram,
+    NotServing,
+}
+
+impl ServerErrorKind {
+    /// The kind of an error of [`send_to_host`].
+    #[must_use]
+    pub fn of(error: &io::Error) -> Self {
+        match error.kind() {
+            _ if is_unknown_host(error) => Self::UnknownHost,
+            _ if is_foreign_answer(error) => Self::OtherProgram,
+            io::ErrorKind::ConnectionRefused => Self::ConnectionRefused,
+            io::ErrorKind::TimedOut => Self::TimedOut,
+            io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => Self::Unreachable,
+            _ => Self::NotServing,
+        }
+    }
+
+    fn with_text(self, text: impl Display) -> ServerError {
+        ServerError {
+            kind: self,
+            text: text.to_string(),
+        }
+    }
+}
+
+struct ServerError {
+    kind: ServerErrorKind,
+    text: String,
 }
 
 pub(crate) async fn show_local(context: Context, _: Box<()>) -> HandlerResult {
@@ -201,10 +251,10 @@ async fn fetch_member_status(context: Context, member: Member) -> ServerBody {
     };
     let own = context.config().cluster().to_string();
     let answer = answer.and_then(|status| match &status.cluster {
-        Some(other) if *other != own => Err(format!("it belongs to another cluster, {other}")),
-        _ if status.id != member.node.get() => {
-            Err(format!("server {} answers at its address", status.id))
-        }
+        Some(other) if *other != own => Err(ServerErrorKind::OtherCluster
+            .with_text(format!("it belongs to another cluster, {other}"))),
+        _ if status.id != member.node.get() => Err(ServerErrorKind::OtherMember
+            .with_text(format!("server {} answers at its address", status.id))),
         _ => Ok(status),
     });
     ServerBody::of(member, answer)
@@ -214,20 +264,21 @@ async fn fetch_remote_status(
     dialer: &Dialer,
     http: &str,
     trace: TraceId,
-) -> Result<StatusBody, String> {
+) -> Result<StatusBody, ServerError> {
     let request = HttpRequest {
         traceparent: Some(&trace.to_traceparent()),
         ..HttpRequest::get("/v1/server")
     };
     let response = clock::timeout(TIMEOUT, send_to_host(dialer, http, &request)).await;
     match response {
-        Some(Ok((200, body))) => serde_json::from_value(body).map_err(|error| error.to_string()),
+        Some(Ok((200, body))) => serde_json::from_value(body)
+            .map_err(|error| ServerErrorKind::NotServing.with_text(error)),
         Some(Ok((status, problem))) => {
             let detail = problem["detail"].as_str().unwrap_or_default();
-            Err(format!("{status} {detail}"))
+            Err(ServerErrorKind::NotServing.with_text(format!("{status} {detail}")))
         }
-        Some(Err(error)) => Err(error.to_string()),
-        None => Err("no answer within 1 s".to_owned()),
+        Some(Err(error)) => Err(ServerErrorKind::of(&error).with_text(error)),
+        None => Err(ServerErrorKind::TimedOut.with_text("no answer within 1 s")),
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::connect::cluster_status::ClusterState;
 use tenure_core::config::ElectionTimeout;
-use tenure_server::bodies::{NextBody, ServerBody, StatusBody};
+use tenure_server::bodies::{NextBody, ServerBody, ServerErrorKind, StatusBody};
 
 const GROUP: &str = "servers";
 /// The minimum number of connections. If a server supports fewer, its limit for open files is low.
@@ -43,12 +43,6 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
 /// changed only with a majority.
 fn diagnose_down_server(server: &ServerBody, error: &str, has_majority: bool) -> Check {
     let id = server.id;
-    let error_has = |words: &[&str]| words.iter().any(|word| error.contains(word));
-    let down = |cause: &str| {
-        alerts::SERVER_DOWN
-            .error(format!("server {id} does not answer"))
-            .with_cause(format!("{cause} ({}: {error})", server.http))
-    };
     let (if_lost, when) = match has_majority {
         true => (
             format!("If its data is lost: tenure member replace {id}"),
@@ -60,33 +54,73 @@ fn diagnose_down_server(server: &ServerBody, error: &str, has_majority: bool) ->
         ),
     };
     let set_http = format!("tenure member set {id} http=HOST:PORT{when}");
-    if error_has(&["refused"]) {
-        down("no program listens there")
-            .with_fix(format!("start it; its log says why it ended. {if_lost}"))
-    } else if error_has(&["no answer", "timed out"]) {
-        down("its process hangs, or its machine or the network to it is down").with_fix(format!(
-            "check that machine: is it up, does the process run, does a firewall drop packets? {if_lost}"
-        ))
-    } else if error_has(&["unreachable", "No route to host"]) {
-        down("its machine is down, or its address is unreachable").with_fix(format!(
-            "check that machine and the network. If the server has moved, run `tenure member set {id} peer=HOST:PORT client=HOST:PORT http=HOST:PORT`{when}. {if_lost}"
-        ))
-    } else if error_has(&["lookup", "not known", "resolve"]) {
-        let fix = format!("correct the name in DNS, or the address: {set_http}");
-        down("the host name can't be resolved").with_fix(fix)
-    } else if error_has(&["another cluster"]) {
-        down("a server of another cluster listens there").with_fix(format!(
-            "if that cluster was restored from this one, stop this one. Otherwise correct the address: {set_http}"
-        ))
-    } else if error_has(&["answers at its address"]) {
-        down("another member listens there").with_fix(format!(
-            "if that member has replaced it: tenure member remove {id}{when}. Otherwise correct the address: {set_http}"
-        ))
-    } else if error_has(&["no HTTP"]) {
-        down("another program listens there").with_fix(format!("correct the address: {set_http}"))
-    } else {
-        down("it runs, but does not serve").with_fix("check its log, which says what it waits for")
-    }
+    let (cause, fix) = match server.error_kind.unwrap_or_else(|| guess_error_kind(error)) {
+        ServerErrorKind::ConnectionRefused => (
+            "no program listens there",
+            format!("start it; its log says why it ended. {if_lost}"),
+        ),
+        ServerErrorKind::TimedOut => (
+            "its process hangs, or its machine or the network to it is down",
+            format!(
+                "check that machine: is it up, does the process run, does a firewall drop packets? {if_lost}"
+            ),
+        ),
+        ServerErrorKind::Unreachable => (
+            "its machine is down, or its address is unreachable",
+            format!(
+                "check that machine and the network. If the server has moved, run `tenure member set {id} peer=HOST:PORT client=HOST:PORT http=HOST:PORT`{when}. {if_lost}"
+            ),
+        ),
+        ServerErrorKind::UnknownHost => (
+            "the host name can't be resolved",
+            format!("correct the name in DNS, or the address: {set_http}"),
+        ),
+        ServerErrorKind::OtherCluster => (
+            "a server of another cluster listens there",
+            format!(
+                "if that cluster was restored from this one, stop this one. Otherwise correct the address: {set_http}"
+            ),
+        ),
+        ServerErrorKind::OtherMember => (
+            "another member listens there",
+            format!(
+                "if that member has replaced it: tenure member remove {id}{when}. Otherwise correct the address: {set_http}"
+            ),
+        ),
+        ServerErrorKind::OtherProgram => (
+            "another program listens there",
+            format!("correct the address: {set_http}"),
+        ),
+        ServerErrorKind::NotServing => (
+            "it runs, but does not serve",
+            "check its log, which says what it waits for".to_owned(),
+        ),
+    };
+    alerts::SERVER_DOWN
+        .error(format!("server {id} does not answer"))
+        .with_cause(format!("{cause} ({}: {error})", server.http))
+        .with_fix(fix)
+}
+
+/// Servers before version 0.6 report only the text of an error.
+fn guess_error_kind(error: &str) -> ServerErrorKind {
+    let phrases = [
+        ("refused", ServerErrorKind::ConnectionRefused),
+        ("no answer", ServerErrorKind::TimedOut),
+        ("timed out", ServerErrorKind::TimedOut),
+        ("unreachable", ServerErrorKind::Unreachable),
+        ("No route to host", ServerErrorKind::Unreachable),
+        ("lookup", ServerErrorKind::UnknownHost),
+        ("not known", ServerErrorKind::UnknownHost),
+        ("resolve", ServerErrorKind::UnknownHost),
+        ("another cluster", ServerErrorKind::OtherCluster),
+        ("answers at its address", ServerErrorKind::OtherMember),
+        ("no HTTP", ServerErrorKind::OtherProgram),
+        ("not HTTP", ServerErrorKind::OtherProgram),
+        ("not from Tenure", ServerErrorKind::OtherProgram),
+    ];
+    let found = phrases.iter().find(|(phrase, _)| error.contains(phrase));
+    found.map_or(ServerErrorKind::NotServing, |(_, kind)| *kind)
 }
 
 fn check_program_versions(servers: &ClusterState) -> Option<Check> {

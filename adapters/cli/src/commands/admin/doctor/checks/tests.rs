@@ -1,8 +1,15 @@
 use super::{ClusterFindings, run_checks};
 use crate::commands::admin::doctor::{Check, Severity};
 use crate::connect::cluster_status::ClusterState;
+use bytes::BytesMut;
 use serde_json::{Value, json};
+use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
+use tenure_rt::net::{Dialer, Listener};
+use tenure_rt::{block_on, spawn};
+use tenure_server::bodies::ServerErrorKind;
+use tenure_server::client::{HttpRequest, send_to_host};
 
 /// Three servers without problems, and their shared data.
 fn healthy_reports() -> Value {
@@ -91,9 +98,30 @@ fn down_server(error: &str) -> Value {
     json!({ "id": 2, "http": "h2:7600", "role": "voter", "error": error })
 }
 
+/// The error of a request to a port at which another program listens.
+fn error_of_other_program() -> io::Error {
+    let answer = block_on(async {
+        let any = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
+        let program = Listener::bind(any).await.expect("a port is free");
+        let address = program.local_addr().expect("it listens").to_string();
+        drop(spawn(async move {
+            let mut stream = program.accept().await.0.handshake().await.expect("no TLS");
+            drop(stream.read(&mut BytesMut::new()).await);
+            drop(stream.write_all(&mut BytesMut::from("SSH-2.0\r\n")).await);
+        }));
+        send_to_host(&Dialer::PLAIN, &address, &HttpRequest::get("/v1/server")).await
+    });
+    answer
+        .expect("there is a runtime")
+        .expect_err("it is not HTTP")
+}
+
 #[rustfmt::skip]
 fn faults() -> Vec<Fault> {
     use Severity::{Warning, Wrong};
+    let other_program = error_of_other_program();
+    let mut with_kind = down_server("any words");
+    with_kind["error_kind"] = json!(ServerErrorKind::of(&other_program));
     let full = "/config/zones/0/used";
     let used = |locks: u64| json!({ "locks": locks, "tickets": 0, "sessions": 0 });
     let joining = json!({ "id": 3, "peer": "h3:7602", "next": { "ask": "voter" } });
@@ -104,6 +132,8 @@ fn faults() -> Vec<Fault> {
         ("/servers/1", down_server("Network is unreachable (os error 101)"), Wrong, "server 2 does not answer", "machine is down", "member set 2 peer="),
         ("/servers/1", down_server("failed to lookup address information"), Wrong, "server 2 does not answer", "can't be resolved", "member set 2 http="),
         ("/servers/1", down_server("the answer is no HTTP with JSON in it"), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
+        ("/servers/1", down_server(&other_program.to_string()), Wrong, "server 2 does not answer", "another program", "member set 2 http="),
+        ("/servers/1", with_kind, Wrong, "server 2 does not answer", "another program", "member set 2 http="),
         ("/servers/1", down_server("503 it waits for server 3"), Wrong, "server 2 does not answer", "it waits for server 3", "log"),
         ("/servers/2/status/id", json!(1), Wrong, "server 3 does not answer", "h3:7600: server 1 answers at its address", "member remove 3"),
         ("/servers/2/status/version", json!("0.2.0"), Warning, "the servers run different versions", "0.2.0 (level 3): server 3", "finish the upgrade"),
