@@ -2,7 +2,7 @@
 
 use crate::args::{env_var_unless_empty, parse_endpoint, parse_http_address, path_parser};
 use crate::connect::credentials::describe_dial_error;
-use crate::connect::http::SLOW_CONNECT_TIMEOUT;
+use crate::connect::http::{SLOW_CONNECT_TIMEOUT, problem_detail};
 use crate::connect::probe::{self, is_native_port};
 use crate::connect::saved_login::{
     self, LoginAddresses, SavedLogin, valid_addresses, write_file_with_permissions,
@@ -40,8 +40,8 @@ On a terminal it opens your browser if a trust rule allows that, and else asks f
 pub(crate) struct LoginArgs {
     /// A server or load balancer: a host, HOST:PORT with either port, or a URL. If a balancer's native port is not the one after
     /// its HTTP port, give both addresses. Default: the configured addresses.
-    #[arg(value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_endpoint)]
-    at: Vec<String>,
+    #[arg(id = "at", value_name = "ADDRESS", value_delimiter = ',', value_parser = parse_endpoint)]
+    addresses: Vec<String>,
     /// Zone to save for later commands. Default: that of an earlier login to this cluster.
     #[arg(long, value_name = "NAME", value_parser = parse_zone_name)]
     zone: Option<String>,
@@ -74,7 +74,7 @@ pub(crate) async fn login(login: &LoginArgs) -> Result<(), Exit> {
                 "neither HOME nor XDG_CONFIG_HOME is an absolute path: use TENURE_API_KEY";
             Exit::config(message)
         })?;
-    let servers = LoginServers::find(&login.at, None)?.for_user(login.user.as_deref());
+    let servers = LoginServers::find(&login.addresses, None)?.for_user(login.user.as_deref());
     if let Some(api_key) = read_key_unless_signing_in(login).await? {
         return check_and_save(login, &servers.addresses(), &api_key, &file).await;
     }
@@ -118,11 +118,14 @@ async fn offers_browser(login: &LoginArgs) -> Result<bool, Exit> {
     if !io::stdin().is_terminal() {
         return Ok(false);
     }
-    let servers = LoginServers::find(&login.at, Some(Duration::ZERO))?;
+    let servers = LoginServers::find(&login.addresses, Some(Duration::ZERO))?;
     let providers = browser::find_providers(&servers).await;
     // Other addresses seldom have a trusted certificate, and their users expect the prompt.
     if let Err(exit) = &providers
-        && servers.addresses().iter().any(|it| Options::is_https(it))
+        && servers
+            .addresses()
+            .iter()
+            .any(|address| Options::is_https(address))
     {
         eprintln!("tenure: only an API key can be used: {exit}");
     }
@@ -137,61 +140,75 @@ async fn check_and_save(
     file: &Path,
 ) -> Result<(), Exit> {
     let settings = settings_for(api_key, addresses).map_err(Exit::config)?;
-    let dialer = settings.dialer().ok_or_else(|| Exit::usage(NO_API_KEY))?;
-    let given = Vec::from_iter(addresses.iter().map(|it| Options::normalize_endpoint(it)));
-    let (at, native) = split_http_and_native(&dialer, &settings, &given).await?;
+    let entry = EntryPoint::find(&settings, addresses, api_key).await?;
     let began = clock::now();
-    let me: MeBody = read_body(&fetch_json(&dialer, &at, api_key, "/v1/me").await?)?;
+    let me: MeBody = read_body(&entry.fetch_json("/v1/me").await?)?;
     // Other ports are probably as slow as this one. A fixed long timeout would delay each login behind a firewall.
     let timeout = (2 * clock::now().since(began)).clamp(probe::TIMEOUT, SLOW_CONNECT_TIMEOUT);
-    let cluster = fetch_json(&dialer, &at, api_key, "/v1/cluster").await?;
-    let authority = fetch_authority(&dialer, &at, api_key).await?;
-    let has_tls = authority.is_some();
-    let mut servers = read_body::<ClusterBody>(&cluster)?.servers;
-    servers.retain(|it| settings.discovery() != Some(false) || it.http == at);
-    let is_proxy = |url: &&String| dialer.is_ingress(&Options::normalize_endpoint(url));
-    let proxy_url = addresses.iter().find(is_proxy);
-    let mut saved = if proxy_url.is_some() {
-        SavedLogin::for_proxies(api_key, addresses)
-    } else {
-        let native = endpoints_to_save(&dialer, &at, native, &servers, timeout).await;
-        let http = http_addresses_to_save(&at, &servers, !native.own.is_empty());
-        SavedLogin::new(api_key, native, &http, has_tls)
+    let ClusterBody { mut servers, .. } = read_body(&entry.fetch_json("/v1/cluster").await?)?;
+    if settings.discovery() == Some(false) {
+        servers.retain(|server| server.http == entry.http_address);
+    }
+    let authority = entry.fetch_authority().await?;
+    let is_proxy = |url: &&String| entry.dialer.is_ingress(&Options::normalize_endpoint(url));
+    let (mut saved, curl) = match addresses.iter().find(is_proxy) {
+        Some(url) => (
+            SavedLogin::for_proxies(api_key, addresses),
+            CurlTarget::Proxy(url),
+        ),
+        None => {
+            let native = entry.native_addresses_to_save(&servers, timeout).await;
+            let http = entry.http_addresses_to_save(&servers, &native);
+            let saved = SavedLogin::new(api_key, native, &http, authority.is_some());
+            let address = &entry.http_address;
+            match &authority {
+                Some(authority) => (saved, CurlTarget::Tls { address, authority }),
+                None => (saved, CurlTarget::Plain(address)),
+            }
+        }
     };
     saved.keep_settings_of(file);
     if let Some(zone) = &login.zone {
         check_zone(zone, &me).map_err(|reason| Exit::new(Code::NotPermitted, reason))?;
         saved.set_zone(zone);
     }
-    let curl = save_login(
-        file,
-        &saved,
-        api_key,
-        &at,
-        authority.filter(|_| proxy_url.is_none()),
-    )
-    .map_err(Exit::with_subject(Code::System, file.display()))?;
+    let curl_file = save_login(file, &saved, api_key, &curl)
+        .map_err(Exit::with_subject(Code::System, file.display()))?;
     report_settings(&me);
-    // Every server's certificate has this name, and the file for curl maps it to `at`.
-    let url = if let Some(url) = proxy_url {
-        url.clone()
-    } else if has_tls {
-        "https://tenure.internal".to_owned()
-    } else {
-        format!("http://{at}")
-    };
     print::print_line(format!(
-        "Logged in as {}. For curl:  curl -K {} {url}/v1/locks",
+        "Logged in as {}. For curl:  curl -K {} {}/v1/locks",
         me.user.as_deref().unwrap_or("no user"),
-        curl.display()
+        curl_file.display(),
+        curl.url()
     ))
+}
+
+/// How curl reaches the cluster.
+enum CurlTarget<'a> {
+    Proxy(&'a str),
+    Plain(&'a str),
+    Tls {
+        address: &'a str,
+        authority: &'a str,
+    },
+}
+
+impl CurlTarget<'_> {
+    fn url(&self) -> String {
+        match self {
+            Self::Proxy(url) => (*url).to_owned(),
+            Self::Plain(address) => format!("http://{address}"),
+            // Every server's certificate has this name, and the file for curl maps it to the address.
+            Self::Tls { .. } => "https://tenure.internal".to_owned(),
+        }
+    }
 }
 
 /// Fails if the server says that the user cannot work in this zone.
 fn check_zone(zone: &str, me: &MeBody<'_>) -> Result<(), String> {
     let advice = match me.zones.as_deref() {
         Some([]) => "ask an admin for one".to_owned(),
-        Some(zones) if zones.iter().all(|it| it != zone) => {
+        Some(zones) if zones.iter().all(|name| name != zone) => {
             format!("log in with --zone {}", zones.join(" or --zone "))
         }
         Some(_) | None => return Ok(()),
@@ -224,7 +241,7 @@ fn report_settings(me: &MeBody<'_>) {
         return;
     };
     let zone = settings.zone().unwrap_or("default");
-    if zone != "default" || me.zones.iter().flatten().any(|it| it != zone) {
+    if zone != "default" || me.zones.iter().flatten().any(|name| name != zone) {
         let problem = check_zone(zone, me).err();
         let advice = problem
             .as_deref()
@@ -244,27 +261,6 @@ fn get_request<'a>(path: &'a str, api_key: Option<&'a str>) -> HttpRequest<'a> {
     }
 }
 
-async fn fetch_json(dialer: &Dialer, at: &str, api_key: &str, path: &str) -> Result<Value, Exit> {
-    let response = send_to_host(dialer, at, &get_request(path, Some(api_key))).await;
-    let (status, answer) = response.map_err(Exit::with_subject(Code::NoService, at))?;
-    let code = match status {
-        200 => return Ok(answer),
-        401 | 403 => Code::NotPermitted,
-        429 | 503 => Code::NoService,
-        _ => Code::Refused,
-    };
-    let detail = answer["detail"].as_str();
-    let reason = detail.unwrap_or("it refuses the API key");
-    Err(Exit::new(code, format!("{at}: {reason}")))
-}
-
-/// The certificate of the cluster's authority. A server without TLS has none.
-async fn fetch_authority(dialer: &Dialer, at: &str, api_key: &str) -> Result<Option<String>, Exit> {
-    let response = fetch_text(dialer, at, &get_request("/ca.crt", Some(api_key))).await;
-    let (status, pem) = response.map_err(Exit::with_subject(Code::NoService, at))?;
-    Ok((status == 200).then_some(pem))
-}
-
 /// The settings with this key. The files tell whether its cluster is known to use TLS. A broken one
 /// does not prevent a login, which may replace it.
 fn settings_for(api_key: &str, addresses: &[String]) -> io::Result<ClientSettings> {
@@ -274,124 +270,194 @@ fn settings_for(api_key: &str, addresses: &[String]) -> io::Result<ClientSetting
         return Ok(ClientSettings::default());
     }
     let sources = saved_login::sources().ok();
-    let settings = sources.and_then(|it| read(it.has_zone(true)).ok());
+    let settings = sources.and_then(|sources| read(sources.has_zone(true)).ok());
     settings.map_or_else(|| read(Sources::of_process().without_user()), Ok)
 }
 
-/// Returns the HTTP address, and the native ones among those that the user gave.
-async fn split_http_and_native(
-    dialer: &Dialer,
-    settings: &ClientSettings,
-    addresses: &[String],
-) -> Result<(String, Vec<String>), Exit> {
-    let mut http = Vec::new();
-    let mut native = Vec::new();
-    for at in addresses {
-        if is_native_port(dialer, at, SLOW_CONNECT_TIMEOUT).await {
-            native.push(at.clone());
-        } else {
-            http.push(at.clone());
-        }
-    }
-    let below = native
-        .iter()
-        .filter_map(|at| Address::parse(at).ok()?.below());
-    http.extend(below.map(String::from));
-    let mut failures = Vec::new();
-    let mut code = Code::NoService;
-    for at in http {
-        match send_to_host(dialer, &at, &get_request("/healthz", None)).await {
-            Ok(_) => return Ok((at, native)),
-            Err(error) => {
-                if is_other_cluster_error(&error) {
-                    code = Code::NotPermitted;
-                }
-                failures.push(format!("{at}: {}", describe_dial_error(&error, settings)));
+/// The server or load balancer through which the user logs in.
+struct EntryPoint<'a> {
+    dialer: Dialer,
+    api_key: &'a str,
+    /// The first HTTP address that has answered.
+    http_address: String,
+    /// Those of the user's addresses that are native ports.
+    native_addresses: Vec<String>,
+}
+
+impl<'a> EntryPoint<'a> {
+    /// Tries the user's HTTP addresses, and then the port below each native one.
+    async fn find(
+        settings: &ClientSettings,
+        addresses: &[String],
+        api_key: &'a str,
+    ) -> Result<Self, Exit> {
+        let dialer = settings.dialer().ok_or_else(|| Exit::usage(NO_API_KEY))?;
+        let mut http_candidates = Vec::new();
+        let mut native_addresses = Vec::new();
+        for address in addresses {
+            let address = Options::normalize_endpoint(address);
+            match is_native_port(&dialer, &address, SLOW_CONNECT_TIMEOUT).await {
+                true => native_addresses.push(address),
+                false => http_candidates.push(address),
             }
         }
+        let ports_below = native_addresses
+            .iter()
+            .filter_map(|address| Address::parse(address).ok()?.below());
+        http_candidates.extend(ports_below.map(String::from));
+        let mut failures = Vec::new();
+        let mut code = Code::NoService;
+        for http_address in http_candidates {
+            let health = get_request("/healthz", None);
+            let Err(error) = send_to_host(&dialer, &http_address, &health).await else {
+                return Ok(Self {
+                    dialer,
+                    api_key,
+                    http_address,
+                    native_addresses,
+                });
+            };
+            if is_other_cluster_error(&error) {
+                code = Code::NotPermitted;
+            }
+            let reason = describe_dial_error(&error, settings);
+            failures.push(format!("{http_address}: {reason}"));
+        }
+        if !native_addresses.is_empty() {
+            let native = native_addresses.join(",");
+            failures.push(format!(
+                "{native} is the native port; add the HTTP address: tenure login {native},HOST:PORT"
+            ));
+        }
+        Err(Exit::new(code, failures.join("; ")))
     }
-    if !native.is_empty() {
-        let native = native.join(",");
-        failures.push(format!(
-            "{native} is the native port; add the HTTP address: tenure login {native},HOST:PORT"
-        ));
-    }
-    Err(Exit::new(code, failures.join("; ")))
-}
 
-/// The native addresses to save: the `given` ones or the one beside the HTTP address `at`, which may be those of a
-/// load balancer, and the servers' own if this machine reaches any of them.
-async fn endpoints_to_save(
-    dialer: &Dialer,
-    at: &str,
-    mut given: Vec<String>,
-    servers: &[NodeBody<'_>],
-    timeout: Duration,
-) -> LoginAddresses {
-    let mut own = own_addresses(servers, |it| it.client.to_string());
-    if let Some(server) = servers.iter().find(|server| server.http == at) {
-        let dialed = dialer.dial_beside_http(at, &server.client, timeout).await;
-        let needs_tunnel = dialed.is_ok_and(|it| it.is_tunnel());
-        return match needs_tunnel {
+    async fn fetch_json(&self, path: &str) -> Result<Value, Exit> {
+        let address = &self.http_address;
+        let request = get_request(path, Some(self.api_key));
+        let response = send_to_host(&self.dialer, address, &request).await;
+        let (status, answer) = response.map_err(Exit::with_subject(Code::NoService, address))?;
+        let code = match status {
+            200 => return Ok(answer),
+            401 | 403 => Code::NotPermitted,
+            429 | 503 => Code::NoService,
+            _ => Code::Refused,
+        };
+        let detail = problem_detail(&answer);
+        let reason = detail.as_deref().unwrap_or("it refuses the API key");
+        Err(Exit::new(code, format!("{address}: {reason}")))
+    }
+
+    /// The certificate of the cluster's authority. A server without TLS has none.
+    async fn fetch_authority(&self) -> Result<Option<String>, Exit> {
+        let address = &self.http_address;
+        let request = get_request("/ca.crt", Some(self.api_key));
+        let response = fetch_text(&self.dialer, address, &request).await;
+        let (status, pem) = response.map_err(Exit::with_subject(Code::NoService, address))?;
+        Ok((status == 200).then_some(pem))
+    }
+
+    async fn native_addresses_to_save(
+        &self,
+        servers: &[NodeBody<'_>],
+        timeout: Duration,
+    ) -> LoginAddresses {
+        let Some(server) = servers
+            .iter()
+            .find(|server| server.http == self.http_address)
+        else {
+            return self.native_addresses_at_balancer(servers, timeout).await;
+        };
+        let dialing = self
+            .dialer
+            .dial_beside_http(&self.http_address, &server.client, timeout);
+        match dialing.await.is_ok_and(|dialed| dialed.is_tunnel()) {
+            // The native ports are closed, but each HTTP port offers a tunnel.
             true => LoginAddresses {
-                given: own_addresses(servers, |it| it.http.to_string()),
-                own: Vec::new(),
+                entry_points: server_addresses(servers, |server| server.http.to_string()),
+                servers: Vec::new(),
             },
             false => LoginAddresses {
-                given: Vec::new(),
-                own,
+                entry_points: Vec::new(),
+                servers: server_addresses(servers, |server| server.client.to_string()),
             },
-        };
-    }
-    let check = |at: &String| {
-        let dialer = dialer.clone();
-        let at = at.clone();
-        spawn(async move { is_native_port(&dialer, &at, timeout).await })
-    };
-    let checks: Vec<_> = own.iter().map(check).collect();
-    let beside = parse_http_address(at)
-        .ok()
-        .as_ref()
-        .and_then(Options::native_beside);
-    if let Some(beside) = beside.map(String::from).filter(|_| given.is_empty())
-        && is_native_port(dialer, &beside, timeout).await
-    {
-        given.push(beside);
-    }
-    for check in checks {
-        if check.await.unwrap_or(false) {
-            given.retain(|at| !own.contains(at));
-            return LoginAddresses { given, own };
         }
     }
-    if given.is_empty() && dialer.dial_tunnel(at, timeout).await.is_ok() {
-        given.push(at.to_owned());
-    }
-    if given.is_empty() {
-        eprintln!(
-            "tenure: warning: no server's native port answers from here, so commands such as `tenure lock` will fail. Behind a load balancer, give both of its addresses: tenure login {at},HOST:PORT"
-        );
-    } else {
-        own.clear();
-    }
-    LoginAddresses { given, own }
-}
 
-/// The HTTP addresses to save: `at`, and the servers' own if their native ones are saved.
-fn http_addresses_to_save(at: &str, servers: &[NodeBody<'_>], has_own: bool) -> LoginAddresses {
-    let mut own = own_addresses(servers, |it| it.http.to_string());
-    own.retain(|_| has_own);
-    let given = Some(at.to_owned()).filter(|at| !own.contains(at));
-    LoginAddresses {
-        given: Vec::from_iter(given),
-        own,
+    /// The balancer's native addresses, and the servers' own if this machine reaches any of them.
+    async fn native_addresses_at_balancer(
+        &self,
+        servers: &[NodeBody<'_>],
+        timeout: Duration,
+    ) -> LoginAddresses {
+        let mut servers = server_addresses(servers, |server| server.client.to_string());
+        let start_probe = |address: String| {
+            let dialer = self.dialer.clone();
+            spawn(async move { is_native_port(&dialer, &address, timeout).await })
+        };
+        let server_probes = Vec::from_iter(servers.iter().cloned().map(start_probe));
+        let mut entry_points = self.native_addresses.clone();
+        if entry_points.is_empty() {
+            entry_points.extend(self.find_usual_native_port(timeout).await);
+        }
+        for probe in server_probes {
+            if probe.await.unwrap_or(false) {
+                entry_points.retain(|address| !servers.contains(address));
+                return LoginAddresses {
+                    entry_points,
+                    servers,
+                };
+            }
+        }
+        let http_address = &self.http_address;
+        if entry_points.is_empty() && self.dialer.dial_tunnel(http_address, timeout).await.is_ok() {
+            entry_points.push(http_address.clone());
+        }
+        if entry_points.is_empty() {
+            eprintln!(
+                "tenure: warning: no server's native port answers from here, so commands such as `tenure lock` will fail. Behind a load balancer, give both of its addresses: tenure login {http_address},HOST:PORT"
+            );
+        } else {
+            servers.clear();
+        }
+        LoginAddresses {
+            entry_points,
+            servers,
+        }
+    }
+
+    /// The native address that usually belongs to the HTTP address, if it answers.
+    async fn find_usual_native_port(&self, timeout: Duration) -> Option<String> {
+        let http_address = parse_http_address(&self.http_address).ok()?;
+        let address = String::from(Options::native_beside(&http_address)?);
+        let answers = is_native_port(&self.dialer, &address, timeout).await;
+        answers.then_some(address)
+    }
+
+    /// This HTTP address, and the servers' own if their `native` ones are saved.
+    fn http_addresses_to_save(
+        &self,
+        servers: &[NodeBody<'_>],
+        native: &LoginAddresses,
+    ) -> LoginAddresses {
+        let servers = match native.servers.is_empty() {
+            true => Vec::new(),
+            false => server_addresses(servers, |server| server.http.to_string()),
+        };
+        let mut entry_points = vec![self.http_address.clone()];
+        entry_points.retain(|address| !servers.contains(address));
+        LoginAddresses {
+            entry_points,
+            servers,
+        }
     }
 }
 
 /// One address of each server that takes clients.
-fn own_addresses(servers: &[NodeBody], address: fn(&NodeBody) -> String) -> Vec<String> {
-    let serves = |it: &&NodeBody| it.role.as_deref() != Some("quorum-only");
-    valid_addresses(&Vec::from_iter(servers.iter().filter(serves).map(address)))
+fn server_addresses(servers: &[NodeBody], address: fn(&NodeBody) -> String) -> Vec<String> {
+    let takes_clients = |server: &&NodeBody| server.role.as_deref() != Some("quorum-only");
+    let addresses = servers.iter().filter(takes_clients).map(address);
+    valid_addresses(&Vec::from_iter(addresses))
 }
 
 /// Removes the saved API key.
@@ -438,18 +504,17 @@ fn save_login(
     file: &Path,
     saved: &SavedLogin,
     api_key: &str,
-    at: &str,
-    authority: Option<String>,
+    target: &CurlTarget,
 ) -> io::Result<PathBuf> {
     let folder = file.parent().unwrap_or(file);
     let mut private = fs::DirBuilder::new();
     private.recursive(true).mode(0o700).create(folder)?;
     let mut curl = format!("header = \"Authorization: Bearer {api_key}\"\n");
-    if let Some(authority) = authority {
+    if let CurlTarget::Tls { address, authority } = target {
         let file = folder.join("ca.crt");
         write_private_file(&file, authority.as_bytes())?;
         curl += &format!(
-            "cacert = \"{}\"\nconnect-to = \"tenure.internal:443:{at}\"\n",
+            "cacert = \"{}\"\nconnect-to = \"tenure.internal:443:{address}\"\n",
             file.display()
         );
     }

@@ -43,9 +43,9 @@ pub(crate) struct SavedLogin {
 /// The addresses of one protocol, for a new login.
 pub(crate) struct LoginAddresses {
     /// Those that belong to no member, such as a load balancer's.
-    pub(crate) given: Vec<String>,
+    pub(crate) entry_points: Vec<String>,
     /// Those of the members. Empty if this machine does not reach them.
-    pub(crate) own: Vec<String>,
+    pub(crate) servers: Vec<String>,
 }
 
 impl SavedLogin {
@@ -55,21 +55,21 @@ impl SavedLogin {
         http: &LoginAddresses,
         has_tls: bool,
     ) -> Self {
-        let own_urls = Vec::from_iter(http.own.iter().map(|at| url(at, has_tls)));
-        let urls = http.given.iter().map(|at| url(at, has_tls));
+        let own_urls = Vec::from_iter(http.servers.iter().map(|at| url(at, has_tls)));
+        let urls = http.entry_points.iter().map(|at| url(at, has_tls));
         Self {
             urls: urls.chain(own_urls.clone()).collect(),
-            endpoints: [native.given, native.own.clone()].concat(),
-            own: Some([native.own, own_urls].concat()),
+            endpoints: [native.entry_points, native.servers.clone()].concat(),
+            own: Some([native.servers, own_urls].concat()),
             others: Table::from_iter([("api_key".to_owned(), api_key.into())]),
         }
     }
 
     /// A login with only these URLs, which no change of the members replaces.
     pub(crate) fn for_proxies(api_key: &str, urls: &[String]) -> Self {
-        let only = |given: &[String]| LoginAddresses {
-            given: given.to_vec(),
-            own: Vec::new(),
+        let only = |addresses: &[String]| LoginAddresses {
+            entry_points: addresses.to_vec(),
+            servers: Vec::new(),
         };
         Self {
             urls: urls.to_vec(),

@@ -20,12 +20,12 @@ fn members(hosts: &str, endpoint: &str) -> Members {
 fn login(hosts: &str) -> SavedLogin {
     let own = members(hosts, "");
     let native = LoginAddresses {
-        given: words("lb:2"),
-        own: own.native,
+        entry_points: words("lb:2"),
+        servers: own.native,
     };
     let http = LoginAddresses {
-        given: words("lb:1"),
-        own: own.http,
+        entry_points: words("lb:1"),
+        servers: own.http,
     };
     let text = SavedLogin::new("key", native, &http, true).to_text();
     SavedLogin::parse(&text).expect("it reads what it writes")
