@@ -1,14 +1,14 @@
 //! The state of all servers, as they report it (`GET /v1/servers`).
 
-use crate::connect::{credentials, http};
+use crate::connect::credentials;
+use crate::connect::http::Api;
 use crate::output::exit::{Code, Exit};
-use crate::output::response_reader::read_body;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tenure_core::base::ids::ClusterId;
 use tenure_rt::spawn;
-use tenure_server::bodies::{ServerBody, StatusBody};
+use tenure_server::bodies::{ServerBody, ServerErrorKind, StatusBody};
 
 /// The time limit for one server. It asks the others, and waits a second for each.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -67,6 +67,7 @@ impl ClusterState {
             // A server of an earlier version reports the status of any server at a member's address.
             if let Some(other) = server.status.take_if(|it| ![0, server.id].contains(&it.id)) {
                 server.error = Some(format!("server {} answers at its address", other.id));
+                server.error_kind = Some(ServerErrorKind::OtherMember);
             }
             let known = all.get(&server.id);
             if known.is_none_or(|known| known.status.is_none() || detail(known) < detail(&server)) {
@@ -121,8 +122,8 @@ impl ClusterState {
 async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<ClusterState, Exit> {
     // A slow name look-up must not count as a server that does not answer.
     drop(credentials::dialer().resolve(&http).await);
-    let view = http::get_from_any(std::slice::from_ref(&http), TIMEOUT, "/v1/servers").await?;
-    let view: ClusterState = read_body(&view)?;
+    let mut api = Api::at(std::slice::from_ref(&http), TIMEOUT);
+    let view: ClusterState = api.get("/v1/servers").await?;
     let is_other = |id: &String| cluster.is_some_and(|own| ClusterId::from_hex(id) != Some(own));
     let other = view.up_servers().find_map(|(_, it)| {
         it.home

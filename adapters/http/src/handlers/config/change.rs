@@ -18,7 +18,7 @@ use tenure_core::wire::codes;
 
 documents! {
     /// The version that a change has made.
-    struct MarkBody of(config_version: ConfigVersion) {
+    pub struct MarkBody of(config_version: ConfigVersion) {
         change: u64 = config_version.change.get(),
         hash: String = format_config_hash(config_version),
     }

@@ -34,7 +34,7 @@ documents! {
     }
 
     /// A trust rule that was added or updated.
-    struct NewTrustRuleBody of(config_version: ConfigVersion, rule: TrustRuleId) {
+    pub struct NewTrustRuleBody of(config_version: ConfigVersion, rule: TrustRuleId) {
         change: u64 = config_version.change.get(),
         hash: String = format_config_hash(config_version),
         id: String = rule.to_string(),
