@@ -254,6 +254,12 @@ pub fn answers(bytes: &[u8]) {
 /// Encodes a message as a server of this version does, and reads it back. `None` if the node never
 /// sends such a message.
 fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
+    let read =
+        |ReadPoint { slot, stamp, .. }, result| Reply::Read(LogPoint { slot, stamp }, result);
+    let without_time = |slot| LogPoint {
+        slot,
+        ..LogPoint::default()
+    };
     let reply = match message.clone() {
         ServerMessage::Decided {
             answer,
@@ -267,39 +273,22 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
             slot,
             unheard: None,
         },
-        ServerMessage::Lock(ReadPoint { slot, stamp, .. }, view) => {
-            Reply::Read(LogPoint { slot, stamp }, QueryResult::Lock(view))
-        }
-        ServerMessage::Verdict(ReadPoint { slot, stamp, .. }, verdict) => Reply::Read(
-            LogPoint { slot, stamp },
+        ServerMessage::Lock(at, view) => read(at, QueryResult::Lock(view)),
+        ServerMessage::Verdict(at, verdict) => read(
+            at,
             QueryResult::Verdict(Verification {
-                lock_delay_ms: 0,
                 verdict,
+                lock_delay_ms: 0,
             }),
         ),
-        ServerMessage::Locks(ReadPoint { slot, stamp, .. }, page) => {
-            Reply::Read(LogPoint { slot, stamp }, QueryResult::Locks(page))
+        ServerMessage::Locks(at, page) => read(at, QueryResult::Locks(page)),
+        ServerMessage::Position(at, position) => read(at, QueryResult::Position(position)),
+        ServerMessage::Limits(at, page) => read(at, QueryResult::Limits(Ok(page))),
+        ServerMessage::Items(at, page) => read(at, QueryResult::Items(page)),
+        ServerMessage::Queues(at, page) => read(at, QueryResult::Queues(page)),
+        ServerMessage::OwnedGrant { proof, slot } => {
+            Reply::Read(without_time(slot), QueryResult::OwnedGrant(proof))
         }
-        ServerMessage::Position(ReadPoint { slot, stamp, .. }, position) => {
-            Reply::Read(LogPoint { slot, stamp }, QueryResult::Position(position))
-        }
-        ServerMessage::Limits(ReadPoint { slot, stamp, .. }, page) => {
-            let page = Ok(page);
-            Reply::Read(LogPoint { slot, stamp }, QueryResult::Limits(page))
-        }
-        ServerMessage::Items(ReadPoint { slot, stamp, .. }, page) => {
-            Reply::Read(LogPoint { slot, stamp }, QueryResult::Items(page))
-        }
-        ServerMessage::Queues(ReadPoint { slot, stamp, .. }, page) => {
-            Reply::Read(LogPoint { slot, stamp }, QueryResult::Queues(page))
-        }
-        ServerMessage::OwnedGrant { proof, slot } => Reply::Read(
-            LogPoint {
-                slot,
-                ..LogPoint::default()
-            },
-            QueryResult::OwnedGrant(proof),
-        ),
         ServerMessage::Events { page, slot, stamp } => {
             Reply::Read(LogPoint { slot, stamp }, QueryResult::Events(page))
         }
@@ -307,16 +296,11 @@ fn round_trip_message(message: &ServerMessage) -> Option<ServerMessage> {
             contents,
             tokens,
             slot,
-        } => Reply::Read(
-            LogPoint {
-                slot,
-                ..LogPoint::default()
-            },
-            QueryResult::SessionContents(SessionHoldings {
-                contents: Ok(contents),
-                tokens,
-            }),
-        ),
+        } => {
+            let contents = Ok(contents);
+            let holdings = SessionHoldings { contents, tokens };
+            Reply::Read(without_time(slot), QueryResult::SessionContents(holdings))
+        }
         ServerMessage::Hello { .. }
         | ServerMessage::Explained(..)
         | ServerMessage::Pong

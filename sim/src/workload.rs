@@ -33,6 +33,7 @@ pub use taints::{SPARE_PREFIX, SPARE_SUBPREFIX};
 
 use crate::Nanos;
 use crate::check::Checkers;
+use crate::check::lease_validity::ReceivedGrant;
 use crate::hardware::clock::Clock;
 use crate::hardware::clock::lease_validity_ns;
 use crate::rand::Rand;
@@ -605,14 +606,12 @@ impl Client {
         let until_true = self.valid_until(scene, until);
         let errors = &mut scene.checkers.errors;
         let beliefs = &mut scene.checkers.validity;
-        beliefs.on_grant_received(
-            scene.now,
-            self.index,
-            (grant.zone, grant.fence),
-            &grant.parts,
-            until_true,
-            errors,
-        );
+        let received = ReceivedGrant {
+            id: (grant.zone, grant.fence),
+            parts: &grant.parts,
+            until: until_true,
+        };
+        beliefs.on_grant_received(scene.now, self.index, received, errors);
         let forgotten = grant.life != Lifetime::Static && self.rand.chance(self.knobs.forget_ppm);
         let proof = Proof::of(grant, token);
         self.held.push(HeldGrant {

@@ -293,22 +293,22 @@ async fn replace_all_certificates() {
     );
 
     let mut ends = now + 100 * DAY + DAY / 2..;
-    let mut next = || (&new, ends.next().expect("it has no end"));
+    let mut next = || ends.next().expect("it has no end");
     let first = Worker::start(&server, "first", old.dialer("first", cluster)).await;
     for _ in 0..30 {
-        renew(&server, next(), &mut old_http, &[&first]).await;
+        renew(&server, &new, next(), &mut old_http, &[&first]).await;
     }
     // The server reads all files when it reads a new pair.
     server.write("tls/client-ca.crt", &(old.pem.clone() + &new.pem));
-    renew(&server, next(), &mut old_http, &[&first]).await;
+    renew(&server, &new, next(), &mut old_http, &[&first]).await;
     let second = Worker::start(&server, "second", new.dialer("second", cluster)).await;
     let mut http = watch(&new).await;
     for _ in 0..39 {
-        renew(&server, next(), &mut old_http, &[&first, &second]).await;
+        renew(&server, &new, next(), &mut old_http, &[&first, &second]).await;
     }
     server.write("tls/client-ca.crt", &new.pem);
     for _ in 0..30 {
-        renew(&server, next(), &mut http, &[&second]).await;
+        renew(&server, &new, next(), &mut http, &[&second]).await;
     }
     let freed = second
         .client

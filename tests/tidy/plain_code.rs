@@ -35,15 +35,16 @@ fn tuple_parameters(text: &str) -> Vec<String> {
     types
 }
 
-/// The lines that index a value by a literal name, as in `answer["change"]`.
+/// The lines that read a value by a literal name, as in `answer["change"]`. An assignment builds a document.
 fn string_indexes(text: &str) -> Vec<String> {
     let ends_value = |before: &str| {
         before.ends_with(|last: char| last.is_alphanumeric() || "_)]?".contains(last))
     };
     let has_index = |line: &&str| {
         let code = source::code(line);
-        code.match_indices("[\"")
-            .any(|(at, _)| ends_value(&code[..at]))
+        let read = code.split_once("\"] = ").map_or(code, |(_, value)| value);
+        read.match_indices("[\"")
+            .any(|(at, _)| ends_value(&read[..at]))
     };
     text.lines()
         .filter(has_index)
@@ -92,7 +93,8 @@ fn both_habits_are_recognized() {
     let plain = "fn f(rows: &[(u8, u8)], (): (), visit: impl Fn(u8) -> (u8, u8)) -> (u8, u8) { let x: (u8, u8); }";
     assert_eq!(tuple_parameters(plain), [""; 0]);
     assert_eq!(
-        string_indexes("body[\"id\"]\nget()?[\"id\"]\nf(&[\"a\"], vec![\"b\"])").len(),
+        string_indexes("body[\"id\"]\nget()?[\"id\"]\nf(&[\"a\"], vec![\"b\"])\nown[\"id\"] = id")
+            .len(),
         2
     );
 }

@@ -217,11 +217,18 @@ pub async fn send_to_host(
         let answer = connection.fetch_json(&request).await;
         let (status, document) =
             answer.map_err(|error| io::Error::new(error.kind(), AnswerLost(error)))?;
-        match document["sent_after"].as_u64() {
-            Some(index) if Some(index) > request.sent_after => request.sent_after = Some(index),
-            _ => return Ok((status, document)),
+        match index_for_retry(&document, request.sent_after) {
+            Some(index) => request.sent_after = Some(index),
+            None => return Ok((status, document)),
         }
     }
+}
+
+/// The log index with which to repeat a change, if the server has refused the one that was sent as too old.
+fn index_for_retry(answer: &Value, sent: Option<u64>) -> Option<u64> {
+    answer["sent_after"]
+        .as_u64()
+        .filter(|index| Some(*index) > sent)
 }
 
 /// Like [`send_to_host`], at one address of the name `host`.

@@ -24,6 +24,7 @@ use tenure_core::base::ids::{Ballot, Boot, Fence, NodeId, Seed, Slot};
 use tenure_core::base::value_parsers::Address;
 use tenure_core::config::{Config, Member, SharedConfig};
 use tenure_core::groups::Superseded;
+use tenure_core::node::storage::snapshots::RestoredSnapshot;
 use tenure_core::node::{self, Node, Secrets};
 use tenure_core::replica::durable_state::RecoveredState;
 use tenure_core::wire::peer::PeerHandshake;
@@ -108,10 +109,7 @@ impl Server {
 
     async fn open(settings: &Settings, report: &Reporter) -> Result<Self, StartError> {
         let [for_natives, for_http] = connection_limits(open_file_limit::raise())?;
-        // Listen first, so that a second server on the same machine fails before it touches any
-        // data.
-        let listening = Listeners::bind(settings).await?;
-        let (listening, early, owner) = first_start(settings, listening, report).await?;
+        let (listening, early, owner) = first_start(settings, report).await?;
         let seed = Seed::new(getrandom::u64().map_err(io::Error::from)?);
         let (disk, keeper, recovered, restored) = open::open_data_dir(settings, owner, seed)?;
         let secrets = token_key::load_for_start(settings)?;
@@ -134,8 +132,8 @@ impl Server {
             sender.clone(),
         );
         let finder = mesh.discovery_handle();
-        let tunnels =
-            serve_native_clients(listening.clients, &published, &sender, for_natives, &tls);
+        let clients = listening.clients;
+        let tunnels = serve_native_clients(clients, &published, &sender, for_natives, &tls);
 
         let (history_thread, history) = history::open_history(&settings.data, config)?.unzip();
         let (registry, metrics) = build_metrics(&sender, &listening.operator_certs);
@@ -316,9 +314,10 @@ fn boot_node(
 /// token key exists, or if there is no TLS.
 async fn first_start(
     settings: &Settings,
-    listening: Listeners,
     report: &Reporter,
 ) -> Result<(Listeners, Option<ServerTls>, DirectoryOwner), StartError> {
+    // Listen first, so that a second server on the same machine fails before it touches any data.
+    let listening = Listeners::bind(settings).await?;
     token_key::create_for_new_cluster(settings)?;
     let joined = first_start::join_if_empty(settings).await?;
     let secure = |secrets| listening.build_tls(&secrets, settings);

@@ -9,6 +9,17 @@ use tenure_core::base::ids::{Fence, Slot, ZoneId};
 use tenure_core::protocol::answer::Grant;
 use tenure_core::protocol::lock_set::{LockSet, Part};
 
+/// A grant, as its client believes in it.
+#[derive(Clone, Copy, Debug)]
+pub struct ReceivedGrant<'a> {
+    /// Its zone and fence.
+    pub id: (ZoneId, Fence),
+    /// Its locks.
+    pub parts: &'a LockSet,
+    /// The true time until which the client relies on it.
+    pub until: Nanos,
+}
+
 /// Whether two claims ask for the same key in modes that exclude each other.
 fn is_conflicting(one: &LockSet, other: &LockSet) -> bool {
     let meets = |part: &Part| {
@@ -38,16 +49,19 @@ pub struct LeaseValidityChecker {
 }
 
 impl LeaseValidityChecker {
-    /// A client was told that it holds these locks, and believes that until `until`.
+    /// A client was told that it holds a grant.
     pub fn on_grant_received(
         &mut self,
         now: Nanos,
         client: usize,
-        grant_id: (ZoneId, Fence),
-        parts: &LockSet,
-        until: Nanos,
+        grant: ReceivedGrant<'_>,
         errors: &mut Violations,
     ) {
+        let ReceivedGrant {
+            id: grant_id,
+            parts,
+            until,
+        } = grant;
         self.held.retain(|_, window| window.until > now);
         if self.is_forced(grant_id.0, grant_id.1) {
             return; // only the fence protects the storage from the old holder

@@ -11,7 +11,7 @@ use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, Slot, Tag, TicketId};
 use tenure_core::config::Principal;
 use tenure_core::node::input::{ClientRequest, Token};
-use tenure_core::node::output::{Failure, LogPoint, QueryResult, Reply, Verification};
+use tenure_core::node::output::{Failure, QueryResult, Reply};
 use tenure_core::protocol::answer::{Answer, Refusal, TakenGrant};
 use tenure_core::protocol::command::{Lifetime, RetryIdentity};
 use tenure_core::protocol::key::Key;

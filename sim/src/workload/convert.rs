@@ -5,6 +5,7 @@
 use super::operation::{Op, OpKind};
 use super::{Client, ClientAction, ClientContext, HeldGrant, WakeReason, ZONE, lease_validity_ns};
 use crate::Nanos;
+use crate::check::lease_validity::ReceivedGrant;
 use crate::check::lock_holders::with_converted_part;
 use crate::scenario::MS;
 use tenure_core::base::ids::Fence;
@@ -261,8 +262,12 @@ impl Client {
         let until = self.valid_until(scene, held.until);
         let errors = &mut scene.checkers.errors;
         let beliefs = &mut scene.checkers.validity;
-        let grant_id = (ZONE, held.fence);
-        beliefs.on_grant_received(scene.now, self.index, grant_id, parts, until, errors);
+        let received = ReceivedGrant {
+            id: (ZONE, held.fence),
+            parts,
+            until,
+        };
+        beliefs.on_grant_received(scene.now, self.index, received, errors);
         self.held.push(HeldGrant {
             parts: parts.clone(),
             ..held.clone()

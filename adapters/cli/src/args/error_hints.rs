@@ -122,7 +122,7 @@ pub(crate) fn add_hint(mut error: Error, typed: &[OsString]) -> Error {
     hide_secrets(&mut error);
     // After `--`, a mistaken option would become the name of a lock.
     let tips = error.get(ContextKind::Suggested);
-    if tips.is_some_and(|it| it.to_string().contains("as a value")) {
+    if tips.is_some_and(|tip| tip.to_string().contains("as a value")) {
         error.remove(ContextKind::Suggested);
     }
     if let Some(hint) = find_hint_for_error(&error, typed) {
@@ -189,7 +189,7 @@ fn find_hint_for_error(error: &Error, typed: &[OsString]) -> Option<&'static str
             let mut tips = CLAIM_OPTION_TIPS.into_iter();
             if matches!(first, "lock" | "acquire" | "explain")
                 && let Some((_, tip)) =
-                    tips.find(|(names, _)| names.split(' ').any(|it| it == unknown))
+                    tips.find(|(names, _)| names.split(' ').any(|name| name == unknown))
             {
                 return Some(tip);
             }

@@ -11,8 +11,10 @@ use tenure_core::base::limits::HOLDER_BYTES_MAX;
 /// The holder's name for a process that runs `program`.
 pub(crate) fn for_process(pid: Pid, program: &OsStr) -> String {
     let program = Path::new(program).file_name().unwrap_or(program);
-    let (user, host) = (current_user_name(), rustix::system::uname());
-    let (host, program) = (host.nodename().to_string_lossy(), program.to_string_lossy());
+    let user = current_user_name();
+    let host = rustix::system::uname();
+    let host = host.nodename().to_string_lossy();
+    let program = program.to_string_lossy();
     let holder = format!("{user}@{host} pid {pid} {program}");
     let holder = holder.trim_end();
     holder[..holder.floor_char_boundary(HOLDER_BYTES_MAX)].to_owned()

@@ -108,7 +108,7 @@ pub(crate) struct EndpointList(Vec<String>);
 impl EndpointList {
     /// The addresses of all values.
     pub(crate) fn flatten<'a>(lists: impl IntoIterator<Item = &'a Self>) -> Vec<String> {
-        lists.into_iter().flat_map(|it| it.0.clone()).collect()
+        lists.into_iter().flat_map(|list| list.0.clone()).collect()
     }
 }
 
@@ -141,7 +141,8 @@ pub(crate) fn parse_lock_name(text: &str) -> Result<Key, String> {
     match key.doubt().filter(|lint| lint.is_slip() && !is_quoted) {
         None => Ok(key),
         Some(lint) => {
-            let (reason, quoted) = (lint.text(), key.in_quotes());
+            let reason = lint.text();
+            let quoted = key.in_quotes();
             let braces =
                 (lint == NameLint::Pairs).then(|| format!("; for pairs, write '{{{text}}}'"));
             let braces = braces.unwrap_or_default();
@@ -166,7 +167,7 @@ pub(crate) fn parse_owner(text: &str) -> Result<String, String> {
 pub(super) fn parse_pid(text: &str) -> Result<Pid, String> {
     let number = parse_number(text)
         .ok()
-        .and_then(|it| i32::try_from(it).ok());
+        .and_then(|number| i32::try_from(number).ok());
     let pid = number.and_then(Pid::from_raw);
     pid.ok_or_else(|| "expected the number of a process, such as $$ or $PPID".to_owned())
 }

@@ -138,7 +138,7 @@ pub(crate) struct ServeArgs {
 fn parse_max_level(text: &str) -> Result<Level, &'static str> {
     let level = trim_pasted_value(text).parse().ok().and_then(Level::new);
     level
-        .filter(|it| *it >= Level::VERSION_0_4)
+        .filter(|level| *level >= Level::VERSION_0_4)
         .ok_or("expected 5, 6 or 7: the level of version 0.4, 0.5 or 0.6")
 }
 

@@ -32,7 +32,10 @@ impl StopSignal {
     /// The numbers of the signals that could be among `signals`, but are not.
     pub(crate) fn numbers_except(signals: &[Self]) -> Vec<i32> {
         let all = [Signal::TERM, Signal::INT, Signal::HUP, Signal::QUIT].map(Signal::as_raw);
-        Vec::from_iter(all.into_iter().filter(|it| !Self::is_among(*it, signals)))
+        Vec::from_iter(
+            all.into_iter()
+                .filter(|signal| !Self::is_among(*signal, signals)),
+        )
     }
 
     /// Whether the signal with this number is one of `signals`.

@@ -29,7 +29,8 @@ impl NotifyArgs {
     /// The webhook, if the flags name one. The parser does not check the URL, because its errors
     /// would repeat a secret in it.
     pub(crate) fn webhook(&self) -> Result<Option<Webhook>, Exit> {
-        let (token, ca) = (self.notify_token_file.clone(), self.notify_ca_file.clone());
+        let token = self.notify_token_file.clone();
+        let ca = self.notify_ca_file.clone();
         let url = self.notify.as_deref();
         let webhook = url.map(|url| Webhook::new(url, token, ca, self.notify_every));
         let webhook = webhook.transpose();
@@ -38,7 +39,9 @@ impl NotifyArgs {
 
     /// Gives the same flags to another server.
     pub(crate) fn forward_flags(&self, command: &mut Command) {
-        let every = self.notify_every.map(|it| format!("{}ms", it.as_millis()));
+        let every = self
+            .notify_every
+            .map(|interval| format!("{}ms", interval.as_millis()));
         for (flag, value) in [
             ("--notify", self.notify.as_ref().map(AsRef::as_ref)),
             ("--notify-every", every.as_ref().map(AsRef::as_ref)),

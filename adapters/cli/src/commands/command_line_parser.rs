@@ -65,7 +65,10 @@ pub(crate) fn build_parser() -> Command {
 
 fn format_section(parser: &Command, heading: &str, names: &str) -> String {
     let mut section = format!("{heading}:\n");
-    for command in names.split(' ').filter_map(|it| parser.find_subcommand(it)) {
+    for command in names
+        .split(' ')
+        .filter_map(|name| parser.find_subcommand(name))
+    {
         let about = command.get_about().unwrap_or_default();
         section += &format!("  {:<13} {about}\n", command.get_name());
     }
@@ -82,10 +85,8 @@ fn with_short_help(arg: Arg) -> Arg {
 
 /// Adds the synonyms to a command and to all commands below it.
 fn with_synonyms(command: Command) -> Command {
-    let (name, known) = (
-        command.get_name(),
-        Vec::from_iter(command.get_all_aliases()),
-    );
+    let name = command.get_name();
+    let known = Vec::from_iter(command.get_all_aliases());
     let same = SYNONYMS.into_iter().filter(|same| same.contains(&name));
     let is_new = |verb: &&str| *verb != name && !known.contains(verb);
     let new = Vec::from_iter(same.flatten().copied().filter(is_new));

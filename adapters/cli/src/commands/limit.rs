@@ -178,7 +178,7 @@ fn derive_override_name(group: &Group) -> String {
     });
     let plain = texts.collect::<Option<Vec<_>>>().map(|all| all.join("-"));
     plain
-        .filter(|it| check_limit_or_queue_name(it).is_ok())
+        .filter(|name| check_limit_or_queue_name(name).is_ok())
         .unwrap_or_else(|| {
             let pairs = group.to_string();
             let words = pairs.split(|letter: char| !letter.is_ascii_alphanumeric());

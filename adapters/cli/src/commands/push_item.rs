@@ -84,7 +84,8 @@ pub(crate) async fn push(push: &PushArgs) -> Result<(), Exit> {
         request = request.retry_last();
     }
     let pushed = request.send().await?;
-    let (item, replaced) = (pushed.item.to_string(), pushed.replaced);
+    let item = pushed.item.to_string();
+    let replaced = pushed.replaced;
     match push.view.output {
         OutputFormat::Json => {
             print_line(json!({ "queue": push.queue, "item": item, "replaced": replaced }))
@@ -114,7 +115,8 @@ fn read_data_arg(value: &OsStr) -> Result<Vec<u8>, Exit> {
 
 /// Reads one byte more than an item can have, so that endless input is refused as too long.
 fn read_up_to_item_limit(input: impl Read) -> io::Result<Vec<u8>> {
-    let (mut data, most) = (Vec::new(), ITEM_BYTES_MAX as u64 + 1);
+    let mut data = Vec::new();
+    let most = ITEM_BYTES_MAX as u64 + 1;
     input.take(most).read_to_end(&mut data)?;
     Ok(data)
 }

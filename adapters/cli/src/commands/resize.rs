@@ -26,7 +26,8 @@ pub(crate) struct ResizeArgs {
 
 pub(crate) async fn resize_capacity(resize: &ResizeArgs) -> Result<(), Exit> {
     let client = connect_client(&resize.service)?;
-    let (key, capacity) = (resize.name.clone(), resize.capacity);
+    let key = resize.name.clone();
+    let capacity = resize.capacity;
     if resize.trial.explain {
         return print_dry_run(
             &client,

@@ -236,10 +236,8 @@ fn parse_invitation(argument: &str) -> Result<Invitation, Exit> {
 
 /// The next step for an operator who has founded a cluster.
 fn cluster_founded_message(settings: &Settings) -> String {
-    let (version, data) = (
-        env!("CARGO_PKG_VERSION"),
-        shell_quote::quote(settings.data.display()),
-    );
+    let version = env!("CARGO_PKG_VERSION");
+    let data = shell_quote::quote(settings.data.display());
     format!(
         "Tenure {version}: new cluster, TLS on. Next: tenure member invite --count 2 --root {data}\n"
     )
@@ -267,7 +265,8 @@ async fn run_server_once(
     serve: &ServeArgs,
     settings: &Settings,
     banner: Option<String>,
-    (parent, reporter): (Option<&ParentProcess>, &Reporter),
+    parent: Option<&ParentProcess>,
+    reporter: &Reporter,
     bind_timeout: Duration,
 ) -> Result<Option<Ended>, Exit> {
     server_log::set_server_id(settings.member.node);
@@ -452,7 +451,8 @@ async fn report_leader_to_parent(mut status: watch::Receiver<Status>) {
 /// The disk counters and the CPU time as a line for the parent process.
 fn format_counters(counting: &CounterReader) -> String {
     let counters = counting.read();
-    let (syncs, bytes) = (counters.syncs, counters.bytes);
+    let syncs = counters.syncs;
+    let bytes = counters.bytes;
     let micros = counters.sync_time.as_micros();
     let cpu = Duration::try_from(clock_gettime(ClockId::ProcessCPUTime));
     let cpu = cpu.unwrap_or_default().as_nanos();
@@ -460,8 +460,10 @@ fn format_counters(counting: &CounterReader) -> String {
 }
 
 fn format_banner(name: &str, settings: &Settings) -> String {
-    let (version, data) = (env!("CARGO_PKG_VERSION"), settings.data.display());
-    let (native, http) = (&settings.member.client, &settings.member.http);
+    let version = env!("CARGO_PKG_VERSION");
+    let data = settings.data.display();
+    let native = &settings.member.client;
+    let http = &settings.member.http;
     if settings.tls {
         return format!(
             "Tenure {version}, {name}. Loopback only, with TLS. Data: {data}\n  \

@@ -106,7 +106,7 @@ async fn request_native_verdict(verify: &VerifyArgs) -> Result<Verdict, Exit> {
     let grant = match (&verify.owner, verify.fence, verify.token) {
         (Some(owner), _, _) => {
             let proof = client.find_owned(name.clone(), owner).await?;
-            Verify::fence(name, proof.map(|it| it.fence).unwrap_or_default())
+            Verify::fence(name, proof.map(|proof| proof.fence).unwrap_or_default())
         }
         (None, None, Some(token)) => Proof::by_text(name, token).into(),
         (None, fence, _) => Verify::fence(name, Fence::new(fence.unwrap_or_default())),

@@ -63,7 +63,10 @@ enum TagChange {
 }
 
 fn parse_change(text: &str) -> Result<TagChange, String> {
-    if let Some(name) = text.strip_suffix('-').filter(|it| !it.contains(['=', ','])) {
+    if let Some(name) = text
+        .strip_suffix('-')
+        .filter(|name| !name.contains(['=', ',']))
+    {
         return Ok(TagChange::Remove(name.to_owned()));
     }
     let advice = "Write os=14 to set a pair, and os- to remove it";
@@ -113,7 +116,7 @@ fn parse_target(text: &str) -> Result<WriteTarget, String> {
     Ok(WriteTarget {
         lock: parse_lock_name(text)?,
         prefix: prefix.map(str::to_owned),
-        has_inner_star: prefix.is_some_and(|it| it.contains('*')),
+        has_inner_star: prefix.is_some_and(|prefix| prefix.contains('*')),
     })
 }
 
@@ -141,7 +144,9 @@ async fn taint_prefix(write: &WriteArgs, prefix: &str, taints: &Tags) -> Result<
     }
     let own = before.iter().find(|view| view.key == key);
     let old = own.and_then(|view| view.card.as_ref());
-    let old = old.map(|it| it.taints.clone()).unwrap_or_default();
+    let old = old
+        .map(|metadata| metadata.taints.clone())
+        .unwrap_or_default();
     print_line(match (taints.is_empty(), old.is_empty()) {
         (true, false) => format!("Removed the taints of {pattern}."),
         (true, true) => format!("{pattern} had no taints."),
@@ -165,7 +170,7 @@ async fn taint_prefix(write: &WriteArgs, prefix: &str, taints: &Tags) -> Result<
 async fn warn_of_tainted_namesake(client: &Client, lock: &Key) {
     let seen = client.inspect(lock.clone()).await.ok();
     let card = seen.and_then(|seen| seen.value.card);
-    if let Some(card) = card.filter(|it| !it.taints.is_empty()) {
+    if let Some(card) = card.filter(|metadata| !metadata.taints.is_empty()) {
         let name = lock.in_quotes();
         let removal = |pair: (String, Value)| shell_quote::quote(pair.0 + "-");
         eprintln!(
@@ -179,7 +184,11 @@ async fn warn_of_tainted_namesake(client: &Client, lock: &Key) {
 
 /// Prints the taints of a prefix that overlaps one with `taints`.
 fn print_other_prefix(view: &LockView, taints: &Tags) -> Result<(), Exit> {
-    let Some(card) = view.card.as_ref().filter(|it| !it.taints.is_empty()) else {
+    let Some(card) = view
+        .card
+        .as_ref()
+        .filter(|metadata| !metadata.taints.is_empty())
+    else {
         return Ok(());
     };
     let other = format_lock_name(&view.key);
@@ -207,11 +216,11 @@ fn has_name(tags: &Tags, name: &str) -> bool {
 /// Which of the old pairs were replaced, and which were removed.
 fn describe_lost_pairs(old: &Tags, new: &Tags) -> impl Iterator<Item = String> {
     let kept = new.pairs();
-    let lost = old.pairs().into_iter().filter(|it| !kept.contains(it));
-    let (replaced, removed): (Vec<_>, Vec<_>) = lost.partition(|it| has_name(new, &it.0));
+    let lost = old.pairs().into_iter().filter(|pair| !kept.contains(pair));
+    let (replaced, removed): (Vec<_>, Vec<_>) = lost.partition(|pair| has_name(new, &pair.0));
     let lists = [("replaced", replaced), ("removed", removed)];
     lists.into_iter().filter_map(|(verb, pairs)| {
-        let tags = to_tags(&pairs).ok().filter(|it| !it.is_empty())?;
+        let tags = to_tags(&pairs).ok().filter(|tags| !tags.is_empty())?;
         Some(format!("{verb} {}", format_tags(&tags)))
     })
 }
@@ -228,7 +237,11 @@ fn report_lost_pairs(noun: &str, old: &Tags, new: Option<&Tags>) {
 fn name_with_two_values(one: &Tags, other: &Tags) -> Option<String> {
     let others = other.pairs();
     let mut pairs = one.pairs().into_iter();
-    let found = pairs.find(|pair| others.iter().any(|it| it.0 == pair.0 && it.1 != pair.1));
+    let found = pairs.find(|pair| {
+        others
+            .iter()
+            .any(|other| other.0 == pair.0 && other.1 != pair.1)
+    });
     found.map(|pair| pair.0)
 }
 
@@ -245,7 +258,8 @@ pub(crate) async fn write_metadata(write: &WriteArgs) -> Result<(), Exit> {
         ..tenure_client::Write::on(write.name.lock.clone())
     };
     if write.trial.explain {
-        let (write, proof) = (Box::new(request), None);
+        let write = Box::new(request);
+        let proof = None;
         return print_dry_run(
             &client,
             ClientRequest::Write { write, proof },
@@ -304,8 +318,8 @@ pub(crate) async fn edit_tags(
     let edited = client.edit_tags(edit).await?;
     let target = format_lock_name(&key);
     print_line(format!("{target}   {noun}s {}", format_tags(&edited.new)))?;
-    print_lines(describe_lost_pairs(&edited.old, &edited.new).map(|it| format!("  {it}")))?;
-    for name in removed.iter().filter(|it| !has_name(&edited.old, it)) {
+    print_lines(describe_lost_pairs(&edited.old, &edited.new).map(|line| format!("  {line}")))?;
+    for name in removed.iter().filter(|name| !has_name(&edited.old, name)) {
         let name = terminal_safe_text(name);
         eprintln!("tenure: warning: {target} had no {noun} {name}");
     }

@@ -62,10 +62,14 @@ impl ClusterState {
     /// server of an older version passes on only the fields that it knows.
     pub(crate) fn merge(views: Vec<Self>) -> Self {
         let mut all = BTreeMap::<u64, ServerBody>::new();
-        let detail = |it: &ServerBody| it.status.as_ref().map(|status| status.program_level);
+        let detail =
+            |server: &ServerBody| server.status.as_ref().map(|status| status.program_level);
         for mut server in views.into_iter().flat_map(|view| view.servers) {
             // A server of an earlier version reports the status of any server at a member's address.
-            if let Some(other) = server.status.take_if(|it| ![0, server.id].contains(&it.id)) {
+            if let Some(other) = server
+                .status
+                .take_if(|status| ![0, server.id].contains(&status.id))
+            {
                 server.error = Some(format!("server {} answers at its address", other.id));
                 server.error_kind = Some(ServerErrorKind::OtherMember);
             }
@@ -125,10 +129,11 @@ async fn fetch_from_server(cluster: Option<ClusterId>, http: String) -> Result<C
     let mut api = Api::at(std::slice::from_ref(&http), TIMEOUT);
     let view: ClusterState = api.get("/v1/servers").await?;
     let is_other = |id: &String| cluster.is_some_and(|own| ClusterId::from_hex(id) != Some(own));
-    let other = view.up_servers().find_map(|(_, it)| {
-        it.home
+    let other = view.up_servers().find_map(|(_, status)| {
+        status
+            .home
             .clone()
-            .or_else(|| it.cluster.clone())
+            .or_else(|| status.cluster.clone())
             .filter(is_other)
     });
     match other {

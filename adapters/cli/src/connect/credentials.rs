@@ -162,7 +162,7 @@ pub(crate) fn describe_dial_error(error: &io::Error, settings: &ClientSettings) 
     let [reason, cure] = match (is_marked, settings.is_tls_noted()) {
         _ if !is_no_tls_error(error) => {
             let advice = settings.add_routes_to(Dialer::PLAIN).advice_for(error);
-            return advice.map_or_else(|| error.to_string(), |it| format!("{error}. {it}"));
+            return advice.map_or_else(|| error.to_string(), |advice| format!("{error}. {advice}"));
         }
         (true, false) => [MARKED, "get a new key"],
         (true, true) => [MARKED, "run `tenure logout`, and get a new key"],
@@ -253,7 +253,7 @@ fn next_api_key(is_refused: bool) -> Option<String> {
     let mut latest = lock(&LATEST_KEY);
     // A file that is being replaced may be away or incomplete for a moment.
     *latest = found
-        .filter(|it| authority_in_api_key(it).is_some())
+        .filter(|key| authority_in_api_key(key).is_some())
         .or(latest.take());
     Some(latest.as_deref().unwrap_or(first).to_owned())
 }
@@ -267,7 +267,7 @@ fn key_of_later_login(first: &str, is_refused: bool) -> Option<String> {
     };
     let rule = rule_of(lock(&LATEST_KEY).as_deref().unwrap_or(first))
         .filter(|_| !has_credential_variable())?;
-    let saved = saved_login::api_key().filter(|it| renewal::has_same_name(it, first))?;
+    let saved = saved_login::api_key().filter(|key| renewal::has_same_name(key, first))?;
     let is_same_cluster = authority_in_api_key(&saved) == authority_in_api_key(first);
     (rule_of(&saved) == Some(rule) || (is_refused && is_same_cluster)).then_some(saved)
 }
@@ -278,7 +278,7 @@ pub(crate) fn signed_key() -> Option<SignedKey> {
 }
 
 pub(crate) fn has_sign_in_expired() -> bool {
-    signed_key().is_some_and(|it| it.expires() <= clock::time_of_day())
+    signed_key().is_some_and(|key| key.expires() <= clock::time_of_day())
 }
 
 /// The options of a client that reaches the cluster in this way.
@@ -331,6 +331,10 @@ pub(crate) fn http_addresses() -> Vec<String> {
 pub(crate) fn endpoints(explicit: &[String]) -> Vec<String> {
     match explicit.is_empty() {
         true => settings().endpoints(),
-        false => Vec::from_iter(explicit.iter().map(|it| Options::normalize_endpoint(it))),
+        false => Vec::from_iter(
+            explicit
+                .iter()
+                .map(|endpoint| Options::normalize_endpoint(endpoint)),
+        ),
     }
 }

@@ -318,8 +318,8 @@ pub(crate) async fn discover_addresses(service: &ServiceArgs) -> Result<Vec<Stri
 /// The servers' own HTTP addresses. Without discovery, only those of servers among the `endpoints`.
 fn usable_addresses(servers: &Servers, endpoints: &[String]) -> Vec<String> {
     let may_discover = credentials::settings().discovery() != Some(false);
-    let usable = servers.servers.iter().filter(|it| {
-        may_discover || endpoints.contains(&it.client) || endpoints.contains(&it.http)
+    let usable = servers.servers.iter().filter(|server| {
+        may_discover || endpoints.contains(&server.client) || endpoints.contains(&server.http)
     });
     usable.map(|server| server.http.clone()).collect()
 }
@@ -337,7 +337,7 @@ pub(crate) fn configured_addresses(servers: &Servers) -> Vec<String> {
 /// load balancer. The servers' own addresses may be unreachable from here.
 pub(crate) fn balancer_addresses(one: &EndpointAnswer) -> Vec<String> {
     let mut members = one.answer.iter().flat_map(|known| &known.servers);
-    let is_own = members.any(|it| it.client == one.endpoint || it.http == one.endpoint);
+    let is_own = members.any(|member| member.client == one.endpoint || member.http == one.endpoint);
     let Some(at) = Address::parse(&one.endpoint).ok().filter(|_| !is_own) else {
         return Vec::new();
     };
@@ -378,12 +378,12 @@ pub(crate) async fn sort_responsive_first(
         living.push(one);
         timeout = STRAGGLER_WAIT;
     }
-    let addresses_of = |name: &String| match living.iter().find(|it| it.name == *name) {
+    let addresses_of = |name: &String| match living.iter().find(|server| server.name == *name) {
         Some(one) => one.all_addresses.clone(),
         None => vec![name.clone()],
     };
     let mut sorted = Vec::from_iter(names.iter().flat_map(addresses_of));
-    sorted.sort_by_key(|http| !living.iter().any(|it| it.address == *http));
+    sorted.sort_by_key(|http| !living.iter().any(|server| server.address == *http));
     sorted
 }
 
@@ -444,7 +444,7 @@ async fn send_with_failover(
         if index == 0 && attempt > 0 {
             // A proxy may choose another server next time.
             let has_time = until.since(clock::now()) > 2 * RETRY_PAUSE;
-            if !has_time || !addresses.iter().any(|it| dialer.is_ingress(it)) {
+            if !has_time || !addresses.iter().any(|address| dialer.is_ingress(address)) {
                 break;
             }
             silent.clear();
@@ -534,7 +534,7 @@ pub(crate) fn problem_to_exit(status: u16, problem: &Value) -> Exit {
         _ => Code::Refused,
     };
     Exit {
-        refusal: codes::ALL.iter().find(|it| it.name == code).copied(),
+        refusal: codes::ALL.iter().find(|known| known.name == code).copied(),
         ..Exit::new(exit_code, message)
     }
 }

@@ -11,7 +11,10 @@ use tenure_rt::sync::mpsc;
 /// Fails if the settings allow HTTP at none of them.
 pub(crate) async fn detect(endpoints: &[String]) -> Result<bool, Exit> {
     let dialer = credentials::dialer();
-    if !endpoints.iter().all(|it| dialer.may_be_ingress(it)) {
+    if !endpoints
+        .iter()
+        .all(|endpoint| dialer.may_be_ingress(endpoint))
+    {
         return Ok(false);
     }
     let (sender, mut receiver) = mpsc::channel(1);
@@ -45,14 +48,14 @@ pub(super) fn are_all_proxies(addresses: &[String]) -> bool {
     !addresses.is_empty()
         && addresses
             .iter()
-            .all(|it| credentials::dialer().is_ingress(it))
+            .all(|address| credentials::dialer().is_ingress(address))
 }
 
 /// Refuses a command that must ask each server, if a proxy has answered at one of these addresses.
 pub(crate) fn require_direct_connection(addresses: &[String]) -> Result<(), Exit> {
     match addresses
         .iter()
-        .find(|it| credentials::dialer().is_ingress(it))
+        .find(|address| credentials::dialer().is_ingress(address))
     {
         Some(proxy) => Err(Exit::config(format!(
             "this command needs a direct connection to the servers, and {proxy} is a proxy: set --endpoints to a server's own address"

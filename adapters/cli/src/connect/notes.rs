@@ -99,8 +99,10 @@ pub(super) fn set_members(members: &Members) -> bool {
     if earlier.as_ref() != Some(members) {
         notes.save();
     }
-    earlier.is_none_or(|it| {
-        it.native != members.native || it.http != members.http || it.endpoint != members.endpoint
+    earlier.is_none_or(|earlier| {
+        earlier.native != members.native
+            || earlier.http != members.http
+            || earlier.endpoint != members.endpoint
     })
 }
 

@@ -71,7 +71,9 @@ pub(crate) async fn probe_until_answer(endpoints: &[String]) -> Vec<EndpointAnsw
 /// Probes all addresses of a name at once, since the first one may be that of a server that hangs.
 async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
     let found = clock::timeout(TIMEOUT, credentials::dialer().resolve(&endpoint)).await;
-    let found = found.and_then(Result::ok).filter(|it| it.len() > 1);
+    let found = found
+        .and_then(Result::ok)
+        .filter(|addresses| addresses.len() > 1);
     let addresses = found.unwrap_or_else(|| vec![endpoint.clone()]);
     let (sender, mut receiver) = mpsc::channel(addresses.len());
     for address in addresses {
@@ -89,7 +91,9 @@ async fn probe_endpoint(endpoint: String) -> EndpointAnswer {
         }
         failures.push(one);
     }
-    let most_telling = failures.into_iter().min_by_key(|it| it.is_refused);
+    let most_telling = failures
+        .into_iter()
+        .min_by_key(|failure| failure.is_refused);
     most_telling.expect("each probe has a result")
 }
 

@@ -12,7 +12,9 @@ use tenure_server::settings::dev_cluster_id;
 /// Asks the servers on loopback for their cluster, up to the first one that is of the right one.
 pub(crate) fn check_local_endpoints() -> Result<(), Exit> {
     let endpoints = credentials::endpoints(&[]);
-    let addresses = endpoints.iter().flat_map(|it| Address::parse(it));
+    let addresses = endpoints
+        .iter()
+        .flat_map(|endpoint| Address::parse(endpoint));
     let local = Vec::from_iter(addresses.filter(Address::is_loopback));
     if !credentials::is_root_operator() || local.is_empty() {
         return Ok(());

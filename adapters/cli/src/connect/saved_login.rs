@@ -83,10 +83,10 @@ impl SavedLogin {
         let earlier = fs::read_to_string(file)
             .ok()
             .and_then(|text| Self::parse(&text));
-        let earlier = earlier.filter(|it| {
-            let mut addresses = it.endpoints.iter().chain(&it.urls);
-            it.authority().is_none()
-                || it.authority() == self.authority()
+        let earlier = earlier.filter(|settings| {
+            let mut addresses = settings.endpoints.iter().chain(&settings.urls);
+            settings.authority().is_none()
+                || settings.authority() == self.authority()
                 || addresses.any(|at| self.has_address(at))
         });
         for (name, value) in earlier.unwrap_or_default().others {
@@ -108,7 +108,7 @@ impl SavedLogin {
     fn has_address(&self, address: &str) -> bool {
         let address = Options::normalize_endpoint(address);
         let mut own = self.endpoints.iter().chain(&self.urls);
-        own.any(|it| Options::normalize_endpoint(it) == address)
+        own.any(|url| Options::normalize_endpoint(url) == address)
     }
 
     fn authority(&self) -> Option<AuthorityId> {
@@ -152,14 +152,15 @@ impl SavedLogin {
 
     /// The login with the present members in place of the earlier ones.
     fn with_members(&self, members: &Members) -> Self {
-        let has_tls = self.urls.iter().any(|it| it.starts_with("https://"));
+        let has_tls = self.urls.iter().any(|url| url.starts_with("https://"));
         let mut native = valid_addresses(&members.native);
         // The first released version has saved no URL, and a new one would decide on TLS.
         let http = valid_addresses(&members.http)
             .into_iter()
             .filter(|_| !self.urls.is_empty());
         // The cluster may have got TLS since the login. Without it, servers listen only on loopback.
-        let is_remote = |at: &str| Options::parse_endpoint(at).is_ok_and(|it| !it.is_loopback());
+        let is_remote =
+            |at: &str| Options::parse_endpoint(at).is_ok_and(|address| !address.is_loopback());
         let urls = Vec::from_iter(http.map(|at| url(&at, has_tls || is_remote(&at))));
         let earlier = self
             .own
@@ -173,12 +174,12 @@ impl SavedLogin {
         let in_use = members
             .endpoint
             .iter()
-            .filter(|it| earlier.contains(it) && !native.contains(it));
+            .filter(|address| earlier.contains(address) && !native.contains(address));
         native.extend(in_use.cloned().collect::<Vec<_>>());
         let replace = |saved: &[String], own: &[String]| {
             let given = saved
                 .iter()
-                .filter(|it| !earlier.contains(it) && !own.contains(it));
+                .filter(|address| !earlier.contains(address) && !own.contains(address));
             given.chain(own).cloned().collect()
         };
         Self {
@@ -191,8 +192,11 @@ impl SavedLogin {
 
     /// A released version has saved a balancer's addresses before those of the members.
     fn guess_own(&self, native: &[String], urls: &[String]) -> Vec<String> {
-        let own = self.endpoints.iter().skip_while(|it| !native.contains(it));
-        let own_urls = self.urls.iter().filter(|it| urls.contains(it));
+        let own = self
+            .endpoints
+            .iter()
+            .skip_while(|address| !native.contains(address));
+        let own_urls = self.urls.iter().filter(|url| urls.contains(url));
         own.chain(own_urls).cloned().collect()
     }
 }
@@ -202,7 +206,7 @@ impl SavedLogin {
 pub(crate) fn valid_addresses(addresses: &[String]) -> Vec<String> {
     let parsed = addresses
         .iter()
-        .filter_map(|it| Options::parse_endpoint(it).ok());
+        .filter_map(|address| Options::parse_endpoint(address).ok());
     parsed.map(String::from).collect()
 }
 
@@ -224,14 +228,15 @@ struct ReleasedLogin {
 
 impl ReleasedLogin {
     fn convert(self, curl_file: &Path) -> SavedLogin {
-        let has_ca = || fs::read_to_string(curl_file).is_ok_and(|it| it.contains("\ncacert = "));
+        let has_ca =
+            || fs::read_to_string(curl_file).is_ok_and(|text| text.contains("\ncacert = "));
         let has_tls = self.uses_tls.unwrap_or_else(has_ca);
         let mut http = valid_addresses(&self.urls);
         let endpoints = valid_addresses(&self.endpoints);
         if http.is_empty() && has_tls {
             let below = endpoints
                 .iter()
-                .filter_map(|it| Options::parse_endpoint(it).ok()?.below());
+                .filter_map(|endpoint| Options::parse_endpoint(endpoint).ok()?.below());
             http = below.map(String::from).collect();
         }
         SavedLogin {
@@ -293,7 +298,8 @@ pub(crate) fn is_cluster_in_a_file() -> bool {
 
 /// Under `sudo`, a file that this process writes would be unreadable for the owner of HOME.
 fn is_own_file(file: &Path) -> bool {
-    fs::symlink_metadata(file).is_ok_and(|it| it.is_file() && it.uid() == geteuid().as_raw())
+    fs::symlink_metadata(file)
+        .is_ok_and(|metadata| metadata.is_file() && metadata.uid() == geteuid().as_raw())
 }
 
 /// Saves the members of the cluster with this authority in the login, if they have changed. A thread
@@ -326,7 +332,7 @@ fn refresh(file: &Path, authority: Option<AuthorityId>, members: &Members) -> io
     let text = fs::read_to_string(file)?;
     let saved = SavedLogin::parse(&text).filter(|_| text.starts_with(HEADER) && is_own_file(file));
     // The user may have logged in elsewhere since this process has read the file.
-    let Some(saved) = saved.filter(|it| it.authority() == authority) else {
+    let Some(saved) = saved.filter(|saved| saved.authority() == authority) else {
         return Ok(());
     };
     let refreshed = saved.with_members(members);

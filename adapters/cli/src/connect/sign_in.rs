@@ -51,7 +51,7 @@ pub(crate) struct LoginServers {
 /// The value of a variable, unless it is blank.
 fn variable(name: &str) -> Option<String> {
     let value = std::env::var_os(name)?;
-    Some(trim_pasted_value(&value.to_string_lossy()).to_owned()).filter(|it| !it.is_empty())
+    Some(trim_pasted_value(&value.to_string_lossy()).to_owned()).filter(|text| !text.is_empty())
 }
 
 impl LoginServers {
@@ -69,7 +69,7 @@ impl LoginServers {
                 .has_zone(true)
                 .read()
         };
-        let has_address = |it: &ClientSettings| it.addresses_origin().is_some();
+        let has_address = |settings: &ClientSettings| settings.addresses_origin().is_some();
         let settings = saved_login::sources()
             .map_err(io::Error::other)
             .and_then(read);
@@ -92,7 +92,7 @@ impl LoginServers {
     }
 
     pub(crate) fn for_user(self, user: Option<&str>) -> Self {
-        let user = user.map(|it| trim_pasted_value(it).to_owned());
+        let user = user.map(|name| trim_pasted_value(name).to_owned());
         Self {
             user: user.or(self.user),
             ..self
@@ -105,24 +105,24 @@ impl LoginServers {
 
     /// Returns a key for each user who has a matching rule.
     async fn exchange(&self, proof: &[(&str, &str)]) -> Result<Vec<SignedKeyBody>, Exit> {
-        let user = self.user.as_deref().map(|it| ("user", it));
+        let user = self.user.as_deref().map(|user| ("user", user));
         let request = HttpRequest {
             method: "POST",
             form: &[proof, user.as_slice()].concat(),
             ..HttpRequest::get(LOGIN_PATH)
         };
         let answer = self.send(&request).await.map_err(|mut exit| {
-            let user = self.user.iter().map(|it| format!(" as {it}"));
+            let user = self.user.iter().map(|user| format!(" as {user}"));
             exit.message = format!("cannot sign in{}: {exit}", String::from_iter(user));
             exit
         })?;
         let keys = read_body::<LoginBody>(&answer)
-            .map(|it| it.keys)
+            .map(|body| body.keys)
             .unwrap_or_default();
         match !keys.is_empty()
             && keys
                 .iter()
-                .all(|it| SignedKey::parse(&it.api_key).is_some())
+                .all(|key| SignedKey::parse(&key.api_key).is_some())
         {
             true => Ok(keys),
             false => Err(Exit::config(
@@ -166,7 +166,7 @@ impl LoginServers {
             }
             let is_refused = errors
                 .iter()
-                .all(|it| it.kind() == io::ErrorKind::ConnectionRefused);
+                .all(|error| error.kind() == io::ErrorKind::ConnectionRefused);
             let patience = self.patience.unwrap_or(if is_refused {
                 REFUSED_TIMEOUT
             } else {
@@ -277,9 +277,11 @@ async fn find_http_port(
     };
     let below = address.below().filter(|_| !url.contains("://"));
     match (check(address).await, below) {
-        (Err(error), Some(below)) if is_answer_lost(&error) => check(below)
-            .await
-            .map_err(|it| io::Error::other(format!("{error}; at the port below: {it}"))),
+        (Err(error), Some(below)) if is_answer_lost(&error) => {
+            check(below).await.map_err(|second_error| {
+                io::Error::other(format!("{error}; at the port below: {second_error}"))
+            })
+        }
         // Without TLS, the port below a closed one may belong to any program.
         (Err(error), Some(below)) if dialer.has_tls() => check(below).await.or(Err(error)),
         (checked, _) => checked,
@@ -288,7 +290,7 @@ async fn find_http_port(
 
 /// The key of the only user whose rules match.
 fn only_key(mut keys: Vec<SignedKeyBody>) -> Result<SignedKeyBody, Exit> {
-    let users = join_with(keys.iter().map(|it| &it.user), " or ");
+    let users = join_with(keys.iter().map(|key| &key.user), " or ");
     keys.pop().filter(|_| keys.is_empty()).ok_or_else(|| {
         Exit::usage(format!(
             "you can sign in as {users}: set TENURE_LOGIN_USER, or run `tenure login --user USER`"

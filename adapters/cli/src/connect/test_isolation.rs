@@ -11,7 +11,7 @@ const BLOCKED: &str = "/blocked-in-isolated-tests/";
 
 /// Fails if a test has blocked the settings, since they may be those of a real cluster.
 pub(super) fn check_settings_are_open() -> Result<(), Exit> {
-    match std::env::var("TENURE_CLIENT_FILE").is_ok_and(|it| it.starts_with(BLOCKED)) {
+    match std::env::var("TENURE_CLIENT_FILE").is_ok_and(|path| path.starts_with(BLOCKED)) {
         true => Err(Exit::config(
             "this test is isolated from real clusters: start a test server, and set TENURE_ENDPOINTS to it and TENURE_CLIENT_FILE to /dev/null",
         )),
@@ -29,11 +29,11 @@ pub(super) fn check_endpoints(endpoints: &[String]) -> Result<(), Exit> {
     };
     let is_test_server = |at: SocketAddr| {
         let mut servers = urls.split_whitespace().filter_map(parse);
-        servers.any(|it| it.ip() == at.ip() && at.port().wrapping_sub(it.port()) <= 1)
+        servers.any(|server| server.ip() == at.ip() && at.port().wrapping_sub(server.port()) <= 1)
     };
     let other = endpoints
         .iter()
-        .find(|it| !parse(it).is_some_and(is_test_server));
+        .find(|endpoint| !parse(endpoint).is_some_and(is_test_server));
     match other.filter(|_| !urls.trim().is_empty()) {
         Some(other) => Err(Exit::config(format!(
             "this test is isolated, and {other} is no test server. If you intend to use it, unset {TEST_SERVERS} for this command"

@@ -23,7 +23,7 @@ pub(crate) enum ClaimedLocks {
 /// The holders among the blockers, and the waiting claim for which a free lock of a pool is kept.
 pub(crate) fn split_kept_for(by: &[Blocker]) -> (&[Blocker], Option<&Blocker>) {
     match by.split_last() {
-        Some((last, holders)) if last.fence == Fence::default() => (holders, Some(last)),
+        Some((last, holders)) if last.is_waiter() => (holders, Some(last)),
         _ => (by, None),
     }
 }
@@ -76,7 +76,7 @@ pub(crate) async fn describe_blocker(
     }
     if let Some(left) = by.delay_ms {
         text += &format!(", ended, free in {}", format_duration_rounded_up(left));
-    } else if let Some(left) = holder.and_then(|it| it.remaining_ms) {
+    } else if let Some(left) = holder.and_then(|holder| holder.remaining_ms) {
         text += &format!(", {} left", format_duration(left));
     }
     text

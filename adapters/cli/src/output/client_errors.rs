@@ -93,7 +93,9 @@ fn refusal_error(error: &Error) -> Exit {
         code,
         message,
         has_reason: error.rejection().is_some(),
-        refusal: error.rejection().and_then(|it| codes::by_number(it.code)),
+        refusal: error
+            .rejection()
+            .and_then(|rejection| codes::by_number(rejection.code)),
     }
 }
 

@@ -77,6 +77,6 @@ pub(crate) async fn print_dry_run_result(
         let name = name_blocker(client, holder).await;
         print_line(format!("  held by   {name}   fence {}", holder.fence))?;
     }
-    print_lines(kept_for.map(|it| format!("  {}", describe_kept_for(it))))?;
+    print_lines(kept_for.map(|claim| format!("  {}", describe_kept_for(claim))))?;
     print_lines((by.len() >= BLOCKERS_SHOWN_MAX).then(|| lock_view::truncated_list_line(by.len())))
 }

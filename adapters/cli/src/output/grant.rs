@@ -17,7 +17,9 @@ pub(crate) fn print_grant(
     token: &TokenText,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    let (fence, ttl, name) = (grant.fence, grant.remaining_ms, grant.key());
+    let fence = grant.fence;
+    let ttl = grant.remaining_ms;
+    let name = grant.key();
     if output == OutputFormat::Json {
         return print_line(json!({
             "lock": name.to_string(),
@@ -65,8 +67,10 @@ pub(crate) fn print_renewal(
     renewal: &Renewal,
     output: OutputFormat,
 ) -> Result<(), Exit> {
-    let (renewed, remaining_ms) = (renewal.renewed, renewal.remaining.map(to_millis));
-    let (ttl_ms, revoked_ms) = (to_millis(renewed.ttl), renewed.revoked.map(to_millis));
+    let renewed = renewal.renewed;
+    let remaining_ms = renewal.remaining.map(to_millis);
+    let ttl_ms = to_millis(renewed.ttl);
+    let revoked_ms = renewed.revoked.map(to_millis);
     if output == OutputFormat::Json {
         return print_line(json!({
             "lock": name.to_string(),

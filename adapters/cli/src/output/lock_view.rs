@@ -45,10 +45,8 @@ pub(crate) fn format_lines(view: &LockView, details: Option<&LockBody>) -> Vec<S
         lines.push(truncated_list_line(HOLDERS_SHOWN_MAX));
     }
     lines.extend(view.delays.iter().map(|lost| {
-        let (holder_name, left) = (
-            terminal_safe_text(&lost.holder),
-            format_duration(lost.delay_ms.unwrap_or_default()),
-        );
+        let holder_name = terminal_safe_text(&lost.holder);
+        let left = format_duration(lost.delay_ms.unwrap_or_default());
         format!(
             "  last held {holder_name}   fence {}   free in {left}",
             lost.fence
@@ -57,16 +55,16 @@ pub(crate) fn format_lines(view: &LockView, details: Option<&LockBody>) -> Vec<S
     lines.extend(
         (1..)
             .zip(&view.waiters)
-            .map(|(index, it)| waiter_line(index, it, details)),
+            .map(|(index, waiter)| waiter_line(index, waiter, details)),
     );
     let listed = u64::try_from(view.waiters.len()).unwrap_or(u64::MAX);
     if let more @ 1.. = view.waiting.saturating_sub(listed) {
         lines.push(format!("  and {more} more waiting"));
     }
     lines.extend(view.card.iter().flat_map(metadata_lines));
-    lines.extend(view.tainted_prefix.iter().map(|it| {
-        let taints = terminal_safe_text(it.taints.to_string());
-        format!("  tainted   {}   {taints}", format_prefix(&it.prefix))
+    lines.extend(view.tainted_prefix.iter().map(|prefix| {
+        let taints = terminal_safe_text(prefix.taints.to_string());
+        format!("  tainted   {}   {taints}", format_prefix(&prefix.prefix))
     }));
     lines
 }
@@ -101,11 +99,11 @@ fn format_holder_count(holders: &[HolderView]) -> String {
 /// The mode in which a lock is held, or how many of its permits are taken.
 fn format_mode_or_permits(lock: &LockBody) -> String {
     let modes = lock.holders.iter().map(|holder| &holder.mode);
-    if let Some(capacity) = modes.clone().rev().find_map(|it| it.capacity) {
-        let taken: u64 = modes.filter_map(|it| it.permits).map(u64::from).sum();
+    if let Some(capacity) = modes.clone().rev().find_map(|mode| mode.capacity) {
+        let taken: u64 = modes.filter_map(|mode| mode.permits).map(u64::from).sum();
         return format!("{taken} of {capacity}");
     }
-    let names = BTreeSet::from_iter(modes.map(|it| &it.mode));
+    let names = BTreeSet::from_iter(modes.map(|mode| &mode.mode));
     terminal_safe_text(join_with(names, "+"))
 }
 
@@ -115,8 +113,8 @@ pub(crate) fn format_holder(holder: &HolderView) -> String {
 }
 
 /// Like [`format_holder`], for a lock in an answer over HTTP.
-pub(crate) fn format_holder_body(it: &HolderBody) -> String {
-    let [holder, user, owner] = [&it.holder, &it.user, &it.owner].map(|name| name.as_bytes());
+pub(crate) fn format_holder_body(held: &HolderBody) -> String {
+    let [holder, user, owner] = [&held.holder, &held.user, &held.owner].map(|name| name.as_bytes());
     format_holder_names(holder, user, owner)
 }
 
@@ -157,14 +155,18 @@ fn holder_line(holder: &HolderView, is_one_of_many: bool) -> String {
 
 /// `index` counts from 1. It stands for the position while the lock is offered, or if the server does not tell that.
 fn waiter_line(index: u64, waiter: &WaiterView, details: Option<&LockBody>) -> String {
-    let mut all = details.iter().flat_map(|it| &it.waiters);
-    let named = all.find(|it| it.ticket == waiter.ticket.to_string());
+    let mut all = details.iter().flat_map(|lock| &lock.waiters);
+    let named = all.find(|other| other.ticket == waiter.ticket.to_string());
     let position = named
-        .and_then(|it| it.claim_position)
-        .filter(|it| *it > 0)
+        .and_then(|other| other.claim_position)
+        .filter(|position| *position > 0)
         .unwrap_or(index);
     let holder_name = match named {
-        Some(it) => format_holder_names(&waiter.holder, it.user.as_bytes(), it.owner.as_bytes()),
+        Some(named) => format_holder_names(
+            &waiter.holder,
+            named.user.as_bytes(),
+            named.owner.as_bytes(),
+        ),
         None => terminal_safe_text(&waiter.holder),
     };
     let since = format_duration(waiter.waiting_ms);
@@ -176,7 +178,8 @@ fn waiter_line(index: u64, waiter: &WaiterView, details: Option<&LockBody>) -> S
         0 => String::new(),
         priority => format!("   priority {priority}"),
     };
-    let (position, ticket) = (format_ordinal(position), waiter.ticket);
+    let position = format_ordinal(position);
+    let ticket = waiter.ticket;
     format!("  {position:<7}   {holder_name}   waiting {since}{reason}{priority}   ticket {ticket}")
 }
 
@@ -197,8 +200,8 @@ fn metadata_lines(metadata: &MetadataView) -> impl Iterator<Item = String> {
 
 /// The taints of the lock itself, and those of its prefix.
 fn taints<'a>(lock: &'a LockBody) -> Vec<&'a String> {
-    let own = lock.written.iter().flat_map(|it| &it.taints);
-    Vec::from_iter(own.chain(lock.tainted_prefix.iter().map(|it| &it.taints)))
+    let own = lock.written.iter().flat_map(|written| &written.taints);
+    Vec::from_iter(own.chain(lock.tainted_prefix.iter().map(|prefix| &prefix.taints)))
 }
 
 /// The columns of [`to_row`].
@@ -218,13 +221,16 @@ pub(crate) fn to_row(lock: &LockBody) -> [String; 5] {
     };
     let (left_ms, mut holder) = match (lock.holders.first(), lock.lost.first()) {
         (Some(first), _) => (first.remaining_ms, format_holder_body(first)),
-        (None, Some(it)) => (it.lock_delay_remaining_ms, terminal_safe_text(&*it.holder)),
+        (None, Some(lost)) => (
+            lost.lock_delay_remaining_ms,
+            terminal_safe_text(&*lost.holder),
+        ),
         (None, None) => (None, String::new()),
     };
     if lock.holders.len() > 1 {
         holder += &format!(" and {} more", lock.holders.len() - 1);
     }
-    let mut notes = Vec::from_iter(Some(holder).filter(|it| !it.is_empty()));
+    let mut notes = Vec::from_iter(Some(holder).filter(|name| !name.is_empty()));
     for pairs in taints {
         notes.push(format!("taints {}", terminal_safe_text(pairs)));
     }
@@ -293,7 +299,7 @@ pub(crate) fn to_json(view: &LockView) -> Value {
         "waiting": view.waiting,
         "written": written.map(metadata),
         "gate": gate.filter(|gate| *gate > 0),
-        "tainted_prefix": view.tainted_prefix.as_ref().map(|it| json!({ "prefix": it.prefix, "taints": it.taints.to_string() })),
+        "tainted_prefix": view.tainted_prefix.as_ref().map(|prefix| json!({ "prefix": prefix.prefix, "taints": prefix.taints.to_string() })),
     })
 }
 

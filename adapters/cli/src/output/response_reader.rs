@@ -49,7 +49,7 @@ pub(crate) fn json_rows<'a>(answer: &'a Value, list_name: &str) -> &'a [Value] {
     answer[list_name].as_array().map_or(&[], Vec::as_slice)
 }
 
-/// A text of an answer, made safe by [`terminal_safe_text`].
+/// Like [`terminal_safe_text`], but it also accepts the `Cow` of a body.
 pub(crate) fn safe_text(text: &str) -> String {
     terminal_safe_text(text)
 }

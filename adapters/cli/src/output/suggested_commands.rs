@@ -121,7 +121,8 @@ fn inherited_flags(arguments: &[OsString]) -> Vec<Flag> {
 }
 
 fn add_flags(message: &str, invocation: &Invocation) -> String {
-    let (mut done, mut rest) = (String::new(), message);
+    let mut done = String::new();
+    let mut rest = message;
     while let Some(at) = rest.find(PROGRAM).filter(|_| !invocation.flags.is_empty()) {
         done += &rest[..at];
         rest = &rest[at..];
@@ -143,7 +144,8 @@ fn add_flags(message: &str, invocation: &Invocation) -> String {
 
 /// The length of the command at the start of `text`, and the command without what it quotes.
 fn split_leading_command(text: &str) -> (usize, String) {
-    let (mut outline, mut is_quoted) = (String::new(), false);
+    let mut outline = String::new();
+    let mut is_quoted = false;
     let mut letters = text.char_indices();
     while let Some((at, letter)) = letters.next() {
         match letter {
@@ -161,7 +163,8 @@ fn split_leading_command(text: &str) -> (usize, String) {
 /// The flags that a command takes and does not have. None if it is only mentioned by its name.
 fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> String {
     let words: Vec<&str> = outline.split_whitespace().skip(1).collect();
-    let (mut command, mut arguments) = (&parser(), words.as_slice());
+    let mut command = &parser();
+    let mut arguments = words.as_slice();
     while let [name, rest @ ..] = arguments
         && let Some(inner) = command.find_subcommand(name)
     {
@@ -171,15 +174,17 @@ fn missing_flags(outline: &str, Invocation { flags, parser }: &Invocation) -> St
     if is_mention || arguments.contains(&"--help") {
         return String::new();
     }
-    let is_cluster_wide = words.first().is_some_and(|it| CLUSTER_WIDE.contains(it));
+    let is_cluster_wide = words
+        .first()
+        .is_some_and(|word| CLUSTER_WIDE.contains(word));
     let is_login = words.first() == Some(&"login");
     let is_missing = |(flag, value): &&Flag| {
         let omits_zone = is_cluster_wide || (is_login && check_zone_name(value).is_err());
         let mut known = command.get_arguments();
-        known.any(|it| it.get_long() == flag.strip_prefix("--"))
+        known.any(|argument| argument.get_long() == flag.strip_prefix("--"))
             && !arguments
                 .iter()
-                .any(|it| it.split('=').next() == Some(flag))
+                .any(|argument| argument.split('=').next() == Some(flag))
             && !(omits_zone && *flag == "--zone")
     };
     let written = |(flag, value): &Flag| format!(" {flag} {}", shell_quote::quote(value));

@@ -1,6 +1,6 @@
 //! Sends many requests to one server, on one connection.
 
-use super::{Download, HttpRequest, Sender, connect_first_reachable, handshake};
+use super::{Download, HttpRequest, Sender, connect_first_reachable, handshake, index_for_retry};
 use http::header::CONNECTION;
 use serde_json::Value;
 use std::io;
@@ -45,9 +45,9 @@ impl PersistentClient {
             let answer = Download::start_with(&mut open.sender, message).await?;
             let status = answer.status();
             let document = answer.read_json().await?;
-            match document["sent_after"].as_u64() {
-                Some(present) if present > index => index = present,
-                _ => return Ok((status, document)),
+            match index_for_retry(&document, Some(index)) {
+                Some(present) => index = present,
+                None => return Ok((status, document)),
             }
             if request.expect.is_some() {
                 self.config_index = index;

@@ -1,16 +1,14 @@
 //! Locks: take, release, show and list them. Each other operation on a lock has a
 //! submodule.
 
+use crate::context::Context;
 use crate::context::query_results::read;
-use crate::context::{Context, respond};
 use crate::handlers::acquire::connection_lock::Heartbeat;
-use crate::handlers::acquire::holder_details::{
-    describe_holders, find_waiter_names, min_hold_warning,
-};
+use crate::handlers::acquire::holder_details::{describe_holders, find_waiter_names};
 use crate::handlers::acquire::wait::WaitOptions;
 use crate::handlers::acquire::{any_of, connection_lock};
 use crate::handlers::limits;
-use crate::handlers::lock_bodies::{self, LocksBody, ReleasedBody};
+use crate::handlers::lock_bodies::{self, LocksBody};
 use crate::request::cursor::{LockCursor, PAGE_DEFAULT};
 use crate::request::params::{
     ClaimParams, Inspect, SingleLockClaim, TtlParam, apply_reserved_filter, requests,
@@ -19,11 +17,7 @@ use crate::response::json_document::add_header_if_stale;
 use crate::response::problem::{HandlerResult, Problem, reject_field_if};
 use crate::state::open_waits::ClaimContent;
 use bytes::Bytes;
-use owner::OwnedGrant;
-use std::ops::ControlFlow;
-use tenure_core::base::value_parsers::ParsedDuration;
 use tenure_core::node::input::{ClientRequest, Query};
-use tenure_core::protocol::answer::Answer;
 use tenure_core::protocol::command::RetryIdentity;
 use tenure_core::protocol::key::{PREFIX_NAME, encode_path_prefix};
 use tenure_core::query::{HeldBy, Listing, LockSearch, Selector};

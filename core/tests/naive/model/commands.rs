@@ -6,6 +6,7 @@ use super::dedup::invalid;
 use super::machine_choices::MachineChoices;
 use super::tag_edits::is_valid_edit;
 use super::taints::write_of;
+use super::waiter_presence::Departure;
 use super::{Grant, MS, Nanos, Session, Ticket, Zone};
 use crate::event_names::refusal_name;
 use bytes::Bytes;
@@ -128,7 +129,17 @@ impl Zone {
         if !self.tracks_presence_of(ticket) {
             return Answer::Refused(Refusal::NoSuchTicket);
         }
-        self.on_client_left(ticket, last, returns, now, limits, seen, emitted);
+        self.on_client_left(
+            Departure {
+                ticket,
+                last,
+                returns,
+            },
+            now,
+            limits,
+            seen,
+            emitted,
+        );
         self.serve(now, limits, seen, emitted);
         self.answer_report(ticket, seen.answer(command.command_id))
     }

@@ -29,6 +29,16 @@ pub(super) struct ClientPresence {
     closes_cycle: bool,
 }
 
+/// A server's report that the client of a waiting claim has left.
+#[derive(Clone, Copy)]
+pub(super) struct Departure {
+    pub(super) ticket: TicketId,
+    /// The last request that the server took for the claim.
+    pub(super) last: CommandId,
+    /// Whether the client may ask again.
+    pub(super) returns: bool,
+}
+
 /// A server, as the log knows it.
 #[derive(Clone)]
 pub(super) struct Server {
@@ -383,14 +393,17 @@ impl Zone {
     /// Records that a server lost the client of this request, and of all earlier ones.
     pub(super) fn on_client_left(
         &mut self,
-        id: TicketId,
-        last: CommandId,
-        returns: bool,
+        departure: Departure,
         now: Nanos,
         limits: &Limits,
         seen: &MachineChoices<'_>,
         emitted: &mut Vec<Event>,
     ) {
+        let Departure {
+            ticket: id,
+            last,
+            returns,
+        } = departure;
         let mut all = self.tickets.iter_mut();
         let ticket = all.find(|one| one.id == id).expect("it waits");
         let is_converted = ticket.converts.is_some() && ticket.callers.keyed;

@@ -1,8 +1,8 @@
 //! The beginning of a history: clients with one thread come, and soon wait for each other.
 
 use super::{
-    Claim, Contention, RequestNumber, RequestSpec, Sender, Server, Step, TaintSpec, TaintTarget,
-    TimeGap, TimedRequest, server, step,
+    Claim, Contention, Recency, RequestNumber, RequestSpec, Sender, Server, Step, TaintSpec,
+    TaintTarget, TimeGap, TimedRequest, server, step,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -140,7 +140,7 @@ fn tainted_pool_steps() -> impl Strategy<Value = Vec<Step>> {
         3 => (0u8..3).prop_map(|grant| RequestSpec::Release { sender: Sender::Anonymous, grant, key: 0, all: true }),
         1 => (0u8..2, server()).prop_map(|(ticket, by)| RequestSpec::Confirm { ticket, by }),
         1 => (0u8..3, server(), any::<bool>())
-            .prop_map(|(ticket, by, returns)| RequestSpec::Left { ticket, by, last: 0, returns }),
+            .prop_map(|(ticket, by, returns)| RequestSpec::Left { ticket, by, known_request: Recency::Unknown, returns }),
         1 => (0u8..3, 0u8..3)
             .prop_map(|(grant, ticket)| RequestSpec::Transfer { sender: Sender::Anonymous, grant, key: 0, ticket }),
     ].boxed();

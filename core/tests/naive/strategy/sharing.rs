@@ -175,7 +175,7 @@ fn server_request() -> impl Strategy<Value = RequestSpec> {
         2 => (0u8..2).prop_map(|ticket| RequestSpec::ExpireOffer { ticket, is_present_offer: true }),
         1 => (0u8..2).prop_map(RequestSpec::ExtendOffer),
         2 => (0u8..3, server(), any::<bool>())
-            .prop_map(|(ticket, by, returns)| RequestSpec::Left { ticket, by, last: 2, returns }),
+            .prop_map(|(ticket, by, returns)| RequestSpec::Left { ticket, by, known_request: Recency::Latest, returns }),
     ]
 }
 

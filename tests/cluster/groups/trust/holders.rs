@@ -156,13 +156,12 @@ impl Client {
         &self,
         method: &str,
         target: &str,
-        lock: &str,
-        token: &str,
+        proof: &[(&str, &str)],
         mut on_renewed: impl FnMut(Instant),
     ) -> Option<()> {
         while self.record.goes_on() {
             let sent_at = Instant::now();
-            self.call(method, target, &[(lock, token)], TTL - RENEW_EVERY)?;
+            self.call(method, target, proof, TTL - RENEW_EVERY)?;
             on_renewed(sent_at + TTL);
             thread::sleep(RENEW_EVERY);
         }
@@ -176,13 +175,9 @@ impl Client {
         self.record.allow_until(sent_at + TTL);
         let location = grant["location"].as_str().unwrap_or(&path);
         let token = ("Lock-Token", grant["token"].as_str()?);
-        self.keep_renewing(
-            "PATCH",
-            location,
-            "Lock-Token",
-            grant["token"].as_str()?,
-            |until| self.record.allow_until(until),
-        )
+        self.keep_renewing("PATCH", location, &[token], |until| {
+            self.record.allow_until(until)
+        })
     }
 
     fn hold_in_session(&self) -> Option<()> {
@@ -199,17 +194,11 @@ impl Client {
                     false => self.record.must_stop.store(true, Ordering::SeqCst),
                 }
             });
-            self.keep_renewing(
-                "POST",
-                &keep_alive,
-                "Lock-Session",
-                session["secret"].as_str()?,
-                |until| {
-                    if is_granted.load(Ordering::SeqCst) {
-                        self.record.allow_until(until);
-                    }
-                },
-            )
+            self.keep_renewing("POST", &keep_alive, &[secret], |until| {
+                if is_granted.load(Ordering::SeqCst) {
+                    self.record.allow_until(until);
+                }
+            })
         })
     }
 

@@ -62,7 +62,11 @@ async fn apply(args: &ApplyArgs) -> Result<ExitCode, Exit> {
     let file = StateFile::read(&args.file)?;
     if args.prune.is_on() {
         file.require_last_line()?;
-        if args.service.given_zone().is_some_and(|it| it != ALL_ZONES) {
+        if args
+            .service
+            .given_zone()
+            .is_some_and(|zone| zone != ALL_ZONES)
+        {
             let reason = "--prune applies to all zones: omit --zone, and unset TENURE_ZONE";
             return Err(Exit::usage(reason));
         }

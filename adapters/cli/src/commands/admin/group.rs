@@ -188,12 +188,10 @@ async fn move_zones(
     max_pause: Option<Duration>,
     service: &ServiceArgs,
 ) -> Result<(), Exit> {
-    let (names, max_pause) = (
-        zones.join(","),
-        max_pause.map(|it| format!("{}ms", it.as_millis())),
-    );
+    let names = zones.join(",");
+    let max_pause = max_pause.map(|pause| format!("{}ms", pause.as_millis()));
     let mut form = vec![("zones", names.as_str())];
-    form.extend(max_pause.as_deref().map(|it| ("max_pause", it)));
+    form.extend(max_pause.as_deref().map(|pause| ("max_pause", pause)));
     let route = Route::group(to).verb("move");
     let planned = send_config_change("POST", route, form, None, service).await?;
     let mut note_at = Some(clock::now().plus(NOTE_AFTER));

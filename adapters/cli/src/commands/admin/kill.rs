@@ -95,7 +95,10 @@ async fn count_locks(client: &Client, session: SessionId) -> Result<LockCount, E
     loop {
         let page = client.list(listing.clone()).await?.value;
         for lock in &page.locks {
-            let is_held = lock.holders.iter().any(|it| it.session == Some(session));
+            let is_held = lock
+                .holders
+                .iter()
+                .any(|holder| holder.session == Some(session));
             count.locks += u64::from(is_held);
             count.is_partial |= !is_held && lock.holders.len() >= HOLDERS_SHOWN_MAX;
         }
@@ -108,10 +111,8 @@ async fn count_locks(client: &Client, session: SessionId) -> Result<LockCount, E
 
 /// Prints a session that was ended.
 fn print_killed_session(killed: &Killed, output: OutputFormat) -> Result<(), Exit> {
-    let (session, client) = (
-        killed.session.to_hex(),
-        terminal_safe_text(&killed.identifier),
-    );
+    let session = killed.session.to_hex();
+    let client = terminal_safe_text(&killed.identifier);
     let remaining_ms = to_millis(killed.remaining);
     if output == OutputFormat::Json {
         return print_line(json!({

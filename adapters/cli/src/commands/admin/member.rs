@@ -163,14 +163,21 @@ async fn remove_member(
 ) -> Result<Document<MarkBody>, Exit> {
     let route = Route::new(format!("/v1/members/{id}"));
     let removed = send_config_change("DELETE", route, Vec::new(), expect, service).await;
-    if !removed.as_ref().is_err_and(|it| it.is(codes::CONFIG_UNFIT)) {
+    if !removed
+        .as_ref()
+        .is_err_and(|exit| exit.is(codes::CONFIG_UNFIT))
+    {
         return removed;
     }
     let config: ConfigBody<'_> = http::get(service, "/v1/config").await?;
     let required = config.members_min;
-    let others = config.members.iter().filter(|it| it.id != id);
-    let staying =
-        others.filter(|it| !matches!(it.next, Some(NextBody::Leave {} | NextBody::MakeRoomFor(_))));
+    let others = config.members.iter().filter(|member| member.id != id);
+    let staying = others.filter(|member| {
+        !matches!(
+            member.next,
+            Some(NextBody::Leave {} | NextBody::MakeRoomFor(_))
+        )
+    });
     if staying.count() >= required.into() {
         return removed;
     }
@@ -229,7 +236,8 @@ async fn wait_for_new_leader(
         Some(_) => now == to,
         None => now.is_some() && before.is_some() && now != before,
     };
-    let (mut check_at, end) = (deadline, deadline.plus(ELECTION_TIMEOUT));
+    let mut check_at = deadline;
+    let end = deadline.plus(ELECTION_TIMEOUT);
     while !is_done(now) {
         if clock::now() >= check_at {
             if clock::now() >= end || !is_leader_unsettled(service, now).await {

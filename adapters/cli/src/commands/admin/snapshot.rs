@@ -199,7 +199,9 @@ impl SavedBackup {
 fn is_stdout_stored() -> bool {
     // On macOS, `sync_all` also flushes the drive, which `fsync(2)` does not.
     let stdout = io::stdout().as_fd().try_clone_to_owned().map(File::from);
-    stdout.is_ok_and(|it| it.metadata().is_ok_and(|it| it.is_file()) && it.sync_all().is_ok())
+    stdout.is_ok_and(|stream| {
+        stream.metadata().is_ok_and(|metadata| metadata.is_file()) && stream.sync_all().is_ok()
+    })
 }
 
 /// Tells the cluster that its backup is stored.
@@ -298,7 +300,7 @@ fn missing_zones_warning(zones: &[&str]) -> Option<String> {
     let more = zones
         .len()
         .checked_sub(ZONES_SHOWN_MAX)
-        .filter(|it| *it > 0);
+        .filter(|count| *count > 0);
     let more = more
         .map(|count| format!(" and {count} more"))
         .unwrap_or_default();
@@ -319,12 +321,11 @@ fn add_recovery_advice(mut exit: Exit) -> Exit {
 fn describe_backup(backup: &Backup, output: OutputFormat) -> Vec<String> {
     print_warning(backup.clock_warning());
     print_warning(missing_zones_warning(&backup.missing_zones()));
-    let (cluster, index) = (backup.header().cluster, backup.header().id.slot);
-    let (taken, fence, losses) = (
-        backup.created_at(),
-        backup.highest_fence(),
-        backup.restore_loss_warnings(),
-    );
+    let cluster = backup.header().cluster;
+    let index = backup.header().id.slot;
+    let taken = backup.created_at();
+    let fence = backup.highest_fence();
+    let losses = backup.restore_loss_warnings();
     if output == OutputFormat::Json {
         let mut json = json!({
             "cluster": cluster.to_string(),

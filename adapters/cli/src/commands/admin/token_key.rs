@@ -198,7 +198,9 @@ fn has_api_keys(users: &UsersBody) -> bool {
 async fn outdated_server_message(name: &str, service: &ServiceArgs) -> Option<String> {
     let addresses = http::discover_addresses(service).await.ok()?;
     let servers = ClusterState::fetch(&addresses).await.ok()?;
-    let (id, _) = servers.up_servers().find(|(_, it)| it.token_key != name)?;
+    let (id, _) = servers
+        .up_servers()
+        .find(|(_, status)| status.token_key != name)?;
     Some(format!(
         "server {id} has not read this file, so users may lack new API keys: copy it there, and wait 20 seconds"
     ))
@@ -242,7 +244,7 @@ fn cluster_rotation_blocker(
         down.map(|(server, reason)| format!("server {} can't be reached ({reason})", server.id));
     let mut up = Vec::from_iter(servers.up_servers());
     // A wrong file goes first, and then the longest wait.
-    up.sort_by_key(|(_, it)| (it.token_key == name, Reverse(it.older_logins_ms)));
+    up.sort_by_key(|(_, status)| (status.token_key == name, Reverse(status.older_logins_ms)));
     let blocked = up
         .into_iter()
         .find_map(|(id, status)| rotation_blocker(step, name, id, status));

@@ -66,7 +66,8 @@ pub(crate) async fn run(top: &TopArgs) -> Result<(), Exit> {
 
 async fn print_once(mut looker: ClusterSampler) -> Result<(), Exit> {
     let size = io::stdout().is_terminal().then(screen::terminal_size);
-    let (width, lines) = (size.map(|size| size.0), size.map_or(LINES, |size| size.1));
+    let width = size.map(|size| size.0);
+    let lines = size.map_or(LINES, |size| size.1);
     let mut picture = TopView::default();
     picture.update(looker.sample(lines).await);
     clock::sleep(RATE_WINDOW).await;
@@ -134,7 +135,9 @@ impl ClusterSampler {
         let when = clock::now();
         let limit = usize::from(lines).clamp(1, PAGE_MAX);
         // Without a leader, one server reports its last known state, with the times as of then.
-        let stale = servers.as_ref().is_some_and(|it| it.leader().is_none());
+        let stale = servers
+            .as_ref()
+            .is_some_and(|servers| servers.leader().is_none());
         let route = self
             .locks
             .clone()

@@ -282,7 +282,8 @@ async fn change_right(
         exit
     })?;
     let change = format_config_change(&changed);
-    let (name, right) = (terminal_safe_text(&of.name), terminal_safe_text(&of.right));
+    let name = terminal_safe_text(&of.name);
+    let right = terminal_safe_text(&of.right);
     print::print_line(format!("{change}   {verb}ed for {name}: {right}"))
 }
 

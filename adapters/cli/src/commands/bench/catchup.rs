@@ -92,7 +92,8 @@ async fn run_phases(
             .await
             .map_err(no_service_error)
     };
-    let (mut lasted, mut begin) = ([Duration::ZERO; STOP], clock::now());
+    let mut lasted = [Duration::ZERO; STOP];
+    let mut begin = clock::now();
     let mut next = || {
         let now = clock::now();
         lasted[phase.fetch_add(1, Ordering::Relaxed)] = now.since(begin);
@@ -190,7 +191,8 @@ async fn run_client(
 impl CatchUpReport {
     fn rows(&self) -> impl Iterator<Item = (&str, f64, [f64; 5])> {
         PHASES.into_iter().enumerate().map(|(at, name)| {
-            let (seconds, samples) = (self.durations[at].as_secs_f64(), &self.samples[at]);
+            let seconds = self.durations[at].as_secs_f64();
+            let samples = &self.samples[at];
             let ms = |permille| samples.acquire_quantile_ms(permille);
             let rate = f64::from(samples.count()) / seconds.max(0.001);
             (name, seconds, [rate, ms(500), ms(990), ms(999), ms(1000)])
@@ -208,13 +210,16 @@ impl BenchResult for CatchUpReport {
             )
         };
         let rows: Vec<String> = self.rows().map(row).collect();
-        let (clients, behind, rows) = (self.clients, self.lag_slots, rows.join(","));
+        let clients = self.clients;
+        let behind = self.lag_slots;
+        let rows = rows.join(",");
         format!("{{\"clients\":{clients},\"held\":{HELD},\"behind_slots\":{behind},{rows}}}\n")
     }
 
     /// The result as a table with a row for each phase.
     fn to_table(&self) -> String {
-        let (clients, behind) = (self.clients, self.lag_slots);
+        let clients = self.clients;
+        let behind = self.lag_slots;
         let mut text = format!("{clients} clients, {HELD} locks held, {behind} slots behind\n");
         text += "follower      seconds  cycles/s   p50_ms   p99_ms  p999_ms  worst_ms\n";
         for (name, seconds, [rate, p50, p99, p999, worst]) in self.rows() {

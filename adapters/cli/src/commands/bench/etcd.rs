@@ -29,7 +29,8 @@ pub(super) async fn start_cluster(
         .map(|server| format!("e{server}=http://{}", cluster.peer_address(server)))
         .collect();
     for server in 0..bench.servers {
-        let (client, peer) = (cluster.client_address(server), cluster.peer_address(server));
+        let client = cluster.client_address(server);
+        let peer = cluster.peer_address(server);
         let mut command = Command::new(program);
         command
             .args(["--name", &format!("e{server}")])
@@ -90,16 +91,12 @@ pub(super) struct GatewayClient {
 
 impl GatewayClient {
     pub(super) async fn connect(endpoint: SocketAddr, name: &str) -> io::Result<Self> {
-        let (mut conn, host) = (
-            HttpConnection::connect(endpoint).await?,
-            endpoint.to_string(),
-        );
+        let mut conn = HttpConnection::connect(endpoint).await?;
+        let host = endpoint.to_string();
         let ttl = format!(r#"{{"TTL":{LEASE_SECONDS}}}"#);
         let granted = post(&mut conn, &host, "/v3/lease/grant", &ttl).await?;
-        let (lease, name) = (
-            json_text_field(&granted, "ID")?,
-            format!("{name:0>NAME_LETTERS$}"),
-        );
+        let lease = json_text_field(&granted, "ID")?;
+        let name = format!("{name:0>NAME_LETTERS$}");
         let lock_body = format!(r#"{{"name":"{name}","lease":"{lease}"}}"#);
         Ok(Self {
             conn,

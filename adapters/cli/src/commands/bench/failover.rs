@@ -145,7 +145,8 @@ impl BenchResult for FailoverReport {
             format!("\"{name}_p50_ms\":{middle:.1},\"{name}_worst_ms\":{worst:.1}")
         };
         let rows = self.rows().map(row).join(",");
-        let (servers, times) = (self.servers, self.killed.len());
+        let servers = self.servers;
+        let times = self.killed.len();
         format!("{{\"servers\":{servers},\"times\":{times},{rows}}}\n")
     }
 

@@ -71,7 +71,8 @@ impl ForeignCluster {
 
     /// Waits until each server grants a lock.
     pub(super) async fn wait_until_serving(&mut self, speaks: ClientProtocol) -> Result<(), Exit> {
-        let (target, until) = (self.target(speaks), clock::now().plus(TIMEOUT));
+        let target = self.target(speaks);
+        let until = clock::now().plus(TIMEOUT);
         for number in 0..self.count.into() {
             let keys = [format!("first/{number}")];
             let cycle = async || {

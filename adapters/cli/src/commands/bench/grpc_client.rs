@@ -86,7 +86,8 @@ fn encode_tag(field: u64, wire_type: u64) -> Vec<u8> {
 pub(super) fn decode_field(message: &[u8], field: u64) -> io::Result<(u64, &[u8])> {
     let mut rest = message;
     let mut next_field = || {
-        let (tag, number) = (read_varint(&mut rest)?, read_varint(&mut rest)?);
+        let tag = read_varint(&mut rest)?;
+        let number = read_varint(&mut rest)?;
         let bytes = match tag & 7 {
             VARINT => &[],
             LENGTH_DELIMITED => rest.split_off(..usize::try_from(number).ok()?)?,
@@ -94,7 +95,7 @@ pub(super) fn decode_field(message: &[u8], field: u64) -> io::Result<(u64, &[u8]
         };
         Some((tag >> 3, (number, bytes)))
     };
-    let found = std::iter::from_fn(&mut next_field).find(|(it, _)| *it == field);
+    let found = std::iter::from_fn(&mut next_field).find(|(number, _)| *number == field);
     let missing = || io::Error::other(format!("no field {field} in the answer {message:02x?}"));
     Ok(found.ok_or_else(missing)?.1)
 }

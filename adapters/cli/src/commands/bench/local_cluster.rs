@@ -202,7 +202,11 @@ impl BenchServers for LocalCluster {
     fn is_disk_busy(&self) -> bool {
         let folders = (1..=self.dev.count).map(|member| self.dev.settings(member).data.join("wal"));
         let mut files = folders.flat_map(std::fs::read_dir).flatten().flatten();
-        files.any(|file| file.path().extension().is_some_and(|it| it == "new"))
+        files.any(|file| {
+            file.path()
+                .extension()
+                .is_some_and(|extension| extension == "new")
+        })
     }
 
     fn resource_usage(&self) -> Result<ResourceUsage, Exit> {

@@ -106,10 +106,8 @@ impl Comparison {
     /// The median of the ratios of two sides within one round.
     fn median_ratio(&self, dividend: usize, divisor: usize) -> RunMetrics {
         self.median_over_rounds(|round| {
-            let (dividend, divisor) = (
-                compute_run_metrics(&round[dividend]),
-                compute_run_metrics(&round[divisor]),
-            );
+            let dividend = compute_run_metrics(&round[dividend]);
+            let divisor = compute_run_metrics(&round[divisor]);
             std::array::from_fn(|figure| dividend[figure] / divisor[figure])
         })
     }
@@ -133,7 +131,8 @@ impl BenchResult for Comparison {
                 self.median_ratio(0, side),
             ));
         }
-        let (clients, rounds) = (self.clients, self.rounds.len());
+        let clients = self.clients;
+        let rounds = self.rounds.len();
         let mut text = format!("{{\"clients\":{clients},\"rounds\":{rounds}");
         for (at, figure) in FIGURES.iter().enumerate() {
             let member = |(name, figures): &(String, RunMetrics)| {

@@ -37,7 +37,13 @@ impl RedlockClient {
             server.queue_request(0);
             server.flush().await?;
         }
-        while self.0.iter().filter(|it| it.has_open_commands()).count() > 1 {
+        while self
+            .0
+            .iter()
+            .filter(|connection| connection.has_open_commands())
+            .count()
+            > 1
+        {
             let [first, second, third] = &mut self.0;
             select! { biased;
                 answer = first.read_answer(), if first.has_open_commands() => answer?,

@@ -24,7 +24,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const OWN_DESCRIPTORS: usize = 64;
 
 pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
-    let (waiters, listeners) = (bench.waiters, bench.listeners);
+    let waiters = bench.waiters;
+    let listeners = bench.listeners;
     let needed = waiters + listeners + bench.clients as usize + OWN_DESCRIPTORS;
     let allowed = open_file_limit::raise();
     if allowed < needed {
@@ -40,7 +41,8 @@ pub(super) async fn measure(bench: &BenchArgs) -> Result<Comparison, Exit> {
         .map_err(no_service_error)?;
     let take = event_stream_request("POST", &format!("/v1/locks/{LOCK}?ttl=none"), at);
     holder.call(&[&take]).await.map_err(no_service_error)?;
-    let (mut rounds, mut first) = (Vec::new(), None);
+    let mut rounds = Vec::new();
+    let mut first = None;
     for round in 1..=bench.rounds {
         let turns = SIDES.map(|side| progress_label(bench, round, side));
         let alone =

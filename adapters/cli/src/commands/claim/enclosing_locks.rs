@@ -56,7 +56,7 @@ pub(crate) async fn check_wait(
     let is_of_token = |by: &Blocker| own_fence == Some(by.fence);
     let is_enclosing = |by: &Blocker| {
         let grant = format_grant(service.zone(), by.fence);
-        is_of_token(by) || enclosing.split(' ').any(|it| it == grant)
+        is_of_token(by) || enclosing.split(' ').any(|entry| entry == grant)
     };
     // Any other holder may free a permit or an alternative.
     let is_named = claim.or.is_empty() && claim.labels.is_none();

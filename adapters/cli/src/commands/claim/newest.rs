@@ -30,7 +30,7 @@ pub(crate) async fn claim_unless_overtaken(
         ));
     }
     // A run that may not begin must not overtake others. One that only finds the lock taken does.
-    let barriers = [codes::TAINTED, codes::FORBIDDEN, codes::ZONE_CLOSED].map(|it| it.number);
+    let barriers = [codes::TAINTED, codes::FORBIDDEN, codes::ZONE_CLOSED].map(|code| code.number);
     match dry_run.explain().await.map(|seen| seen.value) {
         Ok(Explained::Fail(no)) if barriers.contains(&no.code) => {} // the history counts the refusal of its claim
         Err(error) => return Ok(Err(error)),
@@ -48,7 +48,9 @@ pub(crate) async fn claim_unless_overtaken(
     if outcome.is_ok() {
         pass_gate(client, run).await?;
     }
-    let has_timed_out = outcome.as_ref().is_err_and(|it| it.is(codes::WAIT_TIMEOUT));
+    let has_timed_out = outcome
+        .as_ref()
+        .is_err_and(|error| error.is(codes::WAIT_TIMEOUT));
     if has_timed_out && find_newer_run(client, run).await.is_some() {
         return Err(overtaken_error(run));
     }

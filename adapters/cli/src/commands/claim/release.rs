@@ -97,7 +97,10 @@ async fn send_release(release: &ReleaseArgs, client: &Client, proof: Proof) -> R
     // A person who has booked several locks may mean to return only one.
     if release.grant.owner.is_some()
         && let Ok(Some(lock)) = client.find_holder(fence).await
-        && let Some(held) = lock.holders.first().filter(|it| !it.others.is_empty())
+        && let Some(held) = lock
+            .holders
+            .first()
+            .filter(|holder| !holder.others.is_empty())
     {
         let names = std::iter::once(&lock.key)
             .chain(&held.others)
@@ -114,7 +117,8 @@ async fn send_release(release: &ReleaseArgs, client: &Client, proof: Proof) -> R
                 seen => seen.ok().and_then(|seen| seen.value.held),
             };
             let had_ended = client.release_at_least(proof, time).await?;
-            if let Some(warning) = held.and_then(|it| it.min_hold_warning(to_millis(time))) {
+            if let Some(warning) = held.and_then(|holder| holder.min_hold_warning(to_millis(time)))
+            {
                 eprintln!("tenure: warning: {warning}");
             }
             had_ended

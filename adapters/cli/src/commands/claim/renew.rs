@@ -154,7 +154,8 @@ async fn convert_lock_mode(
     parts: LockSet,
 ) -> Result<(), Exit> {
     let wait = renew.wait.unwrap_or_default();
-    let (fence, output) = (proof.fence, renew.view.output);
+    let fence = proof.fence;
+    let output = renew.view.output;
     let sent = with_lock_of_token(client, &proof, &parts).await?;
     if renew.trial.explain {
         let request = ClientRequest::Convert(proof.convert(sent, to_millis(wait)));
@@ -164,7 +165,7 @@ async fn convert_lock_mode(
     if let Some(error) = converted
         .as_ref()
         .err()
-        .filter(|it| !it.is(codes::NOT_HELD))
+        .filter(|error| !error.is(codes::NOT_HELD))
     {
         return Err(not_acquired_error(client, error, None).await);
     }

@@ -45,6 +45,7 @@ pub(crate) fn is_typed_at_shell() -> bool {
 /// Whether the shell has started this program, and not a script that ends with `exec`. A shell names the
 /// program that it starts in the variable `_`.
 fn is_program_of_shell() -> bool {
-    let [started, own] = [env::var_os("_"), env::args_os().next()].map(|it| it.map(PathBuf::from));
+    let [started, own] =
+        [env::var_os("_"), env::args_os().next()].map(|path| path.map(PathBuf::from));
     started.is_some_and(|started| own.is_some_and(|own| own.file_name() == started.file_name()))
 }

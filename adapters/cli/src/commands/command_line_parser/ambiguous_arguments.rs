@@ -116,9 +116,9 @@ impl<'a> Arguments<'a> {
     fn lock_names(&self, id: &str) -> Vec<&'a Key> {
         let reads_prefix = self.sets_taints() || self.command == "label";
         let written = self.parsed_values::<WriteTarget>(id).into_iter();
-        let written = written.filter(|it| !(reads_prefix && it.prefix.is_some()));
+        let written = written.filter(|write| !(reads_prefix && write.prefix.is_some()));
         let named = self.parsed_values::<Key>(id).into_iter();
-        named.chain(written.map(|it| &it.lock)).collect()
+        named.chain(written.map(|write| &write.lock)).collect()
     }
 
     fn unquoted_names(&self) -> Vec<Name<'a>> {

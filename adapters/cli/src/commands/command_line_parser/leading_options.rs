@@ -50,7 +50,8 @@ fn is_option(word: &OsString) -> bool {
 
 fn has_subcommands(name: &OsString) -> bool {
     // `lock` must start without the cost of the whole parser.
-    name != "lock" && (Cli::command().find_subcommand(name)).is_some_and(|it| it.has_subcommands())
+    name != "lock"
+        && (Cli::command().find_subcommand(name)).is_some_and(|command| command.has_subcommands())
 }
 
 #[cfg(test)]

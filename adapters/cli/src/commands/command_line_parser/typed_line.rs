@@ -132,15 +132,15 @@ fn is_followed_by_value(option: &str, command: &Command) -> bool {
     let with_value = || {
         command
             .get_arguments()
-            .filter(|it| it.get_action().takes_values())
+            .filter(|argument| argument.get_action().takes_values())
     };
     if let Some(name) = option.strip_prefix("--") {
-        return with_value().any(|it| it.get_long() == Some(name));
+        return with_value().any(|argument| argument.get_long() == Some(name));
     }
     let first = option.find(|letter| {
         with_value()
             .filter_map(Arg::get_short)
-            .any(|it| it == letter)
+            .any(|short| short == letter)
     });
     first == Some(option.len() - 1)
 }

@@ -159,7 +159,7 @@ impl HistoryArgs {
     fn has_claim_filter(&self) -> bool {
         let has_name = [&self.holder, &self.of_limit, &self.of_queue]
             .iter()
-            .any(|it| it.is_some());
+            .any(|option| option.is_some());
         has_name || self.fence.or(self.item).is_some()
     }
 

@@ -73,7 +73,9 @@ async fn list_locks_of_zone(ls: &LsArgs, mut rows_max: usize) -> Result<(), Exit
         let selected = locks.filter(|view| is_listed(&held_by, &LockBody::of(view)));
         let shown = selected.take(rows_max).inspect(|_| rows_max -= 1);
         match ls.view.output {
-            OutputFormat::Table => table.print_page(shown.map(|it| to_row(&LockBody::of(it))))?,
+            OutputFormat::Table => {
+                table.print_page(shown.map(|view| to_row(&LockBody::of(view))))?
+            }
             OutputFormat::Json => print::print_lines(shown.map(to_json))?,
         }
         match page.locks.last().filter(|_| rows_max > 0) {
@@ -117,7 +119,7 @@ async fn list_locks_of_all_zones(ls: &LsArgs, rows_max: usize) -> Result<(), Exi
 fn is_listed(held_by: &HeldBy, lock: &LockBody) -> bool {
     let mut holders = lock.holders.iter();
     let is_listed = *held_by == HeldBy::default()
-        || holders.any(|it| held_by.matches(it.owner.as_bytes(), it.user.as_bytes()));
+        || holders.any(|holder| held_by.matches(holder.owner.as_bytes(), holder.user.as_bytes()));
     if !is_listed && lock.holders.len() >= HOLDERS_SHOWN_MAX {
         let name = format_json_lock_name(&lock.lock);
         eprintln!(

@@ -14,7 +14,7 @@ pub(super) fn is_output_closed() -> bool {
 /// closed, but that raises no SIGPIPE. macOS reports nothing unless an event is asked for (`poll_nocancel`
 /// in XNU).
 fn has_no_reader(output: BorrowedFd<'_>) -> bool {
-    let kind = fstat(output).map(|it| FileType::from_raw_mode(it.st_mode));
+    let kind = fstat(output).map(|stat| FileType::from_raw_mode(stat.st_mode));
     let mut polled = [PollFd::new(&output, PollFlags::OUT)];
     matches!(kind, Ok(FileType::Fifo | FileType::Socket))
         && poll(&mut polled, Some(&Timespec::default())).is_ok()

@@ -14,7 +14,7 @@ const EXIT_TIMEOUT: Duration = CLOSE_TIMEOUT.saturating_mul(2);
 
 /// Starts to receive SIGINT and SIGTERM, unless this process ignores them.
 pub(crate) fn listen_for_stop_signals() -> io::Result<Signals> {
-    listen_unless_ignored(|it| [Signal::INT, Signal::TERM].contains(it))
+    listen_unless_ignored(|signal| [Signal::INT, Signal::TERM].contains(signal))
 }
 
 /// If this process outlives a stop signal by [`EXIT_TIMEOUT`], another thread calls `clean_up`, and ends

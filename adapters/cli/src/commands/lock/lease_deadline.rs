@@ -98,7 +98,8 @@ impl ExpiryTimer {
     /// Whether it is too late to start the command.
     pub(super) fn is_due(&self) -> bool {
         let now = lease_clock::now();
-        self.deadline.is_some_and(|it| it.terminate_at() <= now)
+        self.deadline
+            .is_some_and(|deadline| deadline.terminate_at() <= now)
     }
 
     /// Whether the command was asked to end.

@@ -360,7 +360,7 @@ impl<'a> GuardedCommand<'a> {
 async fn release(guard: Guard, client: Client, min_hold: Option<MinHoldTime>) -> Result<(), Exit> {
     let key = guard.grant().key().clone();
     let fence = guard.fence();
-    let had_ended = match min_hold.filter(|it| !it.has_passed()) {
+    let had_ended = match min_hold.filter(|hold| !hold.has_passed()) {
         None => guard.release().await,
         Some(min_hold) => min_hold.release(guard, &client).await,
     };

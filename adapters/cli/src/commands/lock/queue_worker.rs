@@ -183,7 +183,9 @@ fn build_command_start(item: &ItemView, reasons: Option<&ReasonFile>) -> Command
         ("ITEM_REASON_FILE", path.display().to_string()),
     ];
     CommandStart {
-        environment: variables.map(|(name, it)| (name.to_owned(), it)).into(),
+        environment: variables
+            .map(|(name, value)| (name.to_owned(), value))
+            .into(),
         input: Some(item.data.to_vec()),
         temporary_directory: reasons.map(|file| file.directory().to_owned()),
     }
@@ -223,7 +225,8 @@ async fn report_item_result(
             })
         }
     };
-    let (id, channel) = (item.id, item.channel);
+    let id = item.id;
+    let channel = item.channel;
     let lost = match reported {
         Ok(()) => None,
         Err(error) if error.is_no_service() => {
@@ -261,11 +264,9 @@ fn print_failed_attempt(item: &ItemView, status: Option<u8>, next: Option<Durati
         ),
     };
     let status = status.map(|status| format!(" with exit status {status}"));
-    let (name, attempt, status) = (
-        describe_item(item),
-        item.attempts,
-        status.unwrap_or_default(),
-    );
+    let name = describe_item(item);
+    let attempt = item.attempts;
+    let status = status.unwrap_or_default();
     eprintln!("tenure: {name} failed in attempt {attempt}{status}; {next}");
 }
 

@@ -41,13 +41,13 @@ const NOT_FORWARDED: [Signal; 11] = [
 
 /// Starts to receive the signals that are forwarded.
 pub(super) fn listen_for_forwarded() -> io::Result<Signals> {
-    listen_unless_ignored(|it| !NOT_FORWARDED.contains(it))
+    listen_unless_ignored(|signal| !NOT_FORWARDED.contains(signal))
 }
 
 /// Starts to receive some signals. Those that this process ignores stay ignored, also for its children.
 pub(super) fn listen_unless_ignored(is_wanted: impl Fn(&Signal) -> bool) -> io::Result<Signals> {
     let ignored = ignored_signals();
-    let numbers = (1..=64).filter(|it| ignored >> (it - 1) & 1 == 0);
+    let numbers = (1..=64).filter(|number| ignored >> (number - 1) & 1 == 0);
     let signals = numbers.filter_map(signal_from_number);
     let mut signals = Vec::from_iter(signals.filter(is_wanted));
     // The order of pending signals is unknown. With SIGCONT last, no job stays suspended by mistake.
@@ -57,7 +57,9 @@ pub(super) fn listen_unless_ignored(is_wanted: impl Fn(&Signal) -> bool) -> io::
 
 /// Whether this forwarded signal ends a process that does not handle it.
 pub(super) fn is_fatal_by_default(signal: i32) -> bool {
-    HARMLESS_SIGNALS.iter().all(|it| it.as_raw() != signal)
+    HARMLESS_SIGNALS
+        .iter()
+        .all(|harmless| harmless.as_raw() != signal)
 }
 
 /// A signal that the wrapper received.
@@ -115,7 +117,7 @@ impl SignalMatcher {
         if number != self.last_flush {
             return Vec::new();
         }
-        let is_alone = |signal: &i32| self.reported.iter().all(|(it, _)| it != signal);
+        let is_alone = |signal: &i32| self.reported.iter().all(|(known, _)| known != signal);
         self.received.extract_if(.., is_alone).collect()
     }
 

@@ -330,7 +330,8 @@ impl Supervisor {
                     self.signal_own_group(signal);
                 }
             }
-            _ if matched.reached_group && process.is_none_or(|it| self.job.contains(it)) => {}
+            _ if matched.reached_group
+                && process.is_none_or(|process| self.job.contains(process)) => {}
             _ => self.signal_command(signal),
         }
     }
@@ -343,7 +344,9 @@ impl Supervisor {
             members.retain(|process| process.is_in_group(group));
             !members.is_empty()
                 && kill_process_group(group, signal).is_ok()
-                && members.iter().any(|it| it.has_pid(self.command.pid()))
+                && members
+                    .iter()
+                    .any(|member| member.has_pid(self.command.pid()))
         });
         if !has_reached_command {
             self.signal_command(signal);

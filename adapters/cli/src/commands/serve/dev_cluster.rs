@@ -124,7 +124,8 @@ pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
         let mut command = dev.server_command(member);
         serve.notify.forward_flags(&mut command);
         let mut child = command.arg0("tenure").args(log_format).spawn()?;
-        let (pid, stdin) = (child.id(), child.stdin.take());
+        let pid = child.id();
+        let stdin = child.stdin.take();
         servers.push(StartedServer { pid, stdin });
         let sender = sender.clone();
         std::thread::spawn(move || forward_reports(member, child, &sender));
@@ -171,7 +172,8 @@ async fn monitor_servers(
     mut news: mpsc::Receiver<ServerReport>,
     reporter: &Reporter,
 ) -> Result<(), Exit> {
-    let (mut leader, mut lost_at) = (None, None);
+    let mut leader = None;
+    let mut lost_at = None;
     let mut stop = StopSignals::listen()?;
     loop {
         let report = select! { biased;
@@ -227,14 +229,18 @@ async fn stop_all(servers: &mut [StartedServer], news: &mut mpsc::Receiver<Serve
 }
 
 fn format_banner(dev: &DevCluster, servers: &[StartedServer]) -> String {
-    let (version, count, data) = (env!("CARGO_PKG_VERSION"), dev.count, dev.data.display());
+    let version = env!("CARGO_PKG_VERSION");
+    let count = dev.count;
+    let data = dev.data.display();
     let tls = if dev.tls { "with TLS" } else { "no TLS" };
     let mut text = format!(
         "Tenure {version}, {count} development servers. Loopback only, {tls}. Data: {data}\n"
     );
     let all: Vec<Settings> = (1..=count).map(|member| dev.settings(member)).collect();
     for (one, StartedServer { pid, .. }) in all.iter().map(|one| &one.member).zip(servers) {
-        let (member, http, native) = (one.node.get(), &one.http, &one.client);
+        let member = one.node.get();
+        let http = &one.http;
+        let native = &one.client;
         text += &format!("  server {member}   pid {pid}   http {http}   native {native}\n");
     }
     let native: Vec<&String> = all.iter().map(|one| &one.member.client).collect();
@@ -267,7 +273,9 @@ fn new_leader_message(
 }
 
 fn server_ended_message(dev: &DevCluster, member: u16, pid: u32) -> String {
-    let (servers, port, data) = (dev.count, dev.port, dev.data.display());
+    let servers = dev.count;
+    let port = dev.port;
+    let data = dev.data.display();
     let tls = if dev.tls { " --tls" } else { "" };
     format!(
         "Server {member} (pid {pid}) has ended. Restart it:  tenure serve --dev{tls} \

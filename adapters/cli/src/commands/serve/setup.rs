@@ -161,7 +161,8 @@ impl SetupArgs {
 
     fn config_text(&self, installed: &str) -> Result<String, Exit> {
         let is_generated = || {
-            parse_config(installed).is_ok_and(|it| generate_config(&it.member.http) == installed)
+            parse_config(installed)
+                .is_ok_and(|settings| generate_config(&settings.member.http) == installed)
         };
         match &self.listen {
             None => read_text(self.config.as_deref().unwrap_or(Path::new(CONFIG))),
@@ -192,7 +193,8 @@ impl SetupArgs {
                 "this server is new, or its disk is lost or not mounted: mount the disk, or add the --join and --invite \
                  that `tenure member replace` or `tenure member invite` prints. Add --bootstrap only if the cluster has never run",
             ));
-        } else if matches!(&settings.origin, ClusterSource::Listed(it) if it.members().len() > 1) {
+        } else if matches!(&settings.origin, ClusterSource::Listed(config) if config.members().len() > 1)
+        {
             String::new()
         } else {
             settings.set_bootstrap().map_err(Exit::config)?;
@@ -245,9 +247,10 @@ fn compare_token_keys(settings: &Settings, given: Option<&Secrets>) -> Result<()
     let own = token_key::load(&settings.token_key).map_err(Exit::config)?;
     // During a rotation, the copy may lack one of the server's two keys.
     let is_in_use = |given: &Secrets| {
-        given
-            .per_key()
-            .all(|key| own.per_key().any(|it| it.token_key() == key.token_key()))
+        given.per_key().all(|key| {
+            own.per_key()
+                .any(|own_key| own_key.token_key() == key.token_key())
+        })
     };
     if given.is_none_or(is_in_use) {
         return Ok(());
@@ -262,6 +265,6 @@ fn compare_token_keys(settings: &Settings, given: Option<&Secrets>) -> Result<()
 fn read_invitation(argument: &str) -> Result<String, Exit> {
     match argument.strip_prefix('@') {
         Some(file) => tenure_server::read_invitation(Path::new(file)).map_err(Exit::config),
-        None => super::parse_invitation(argument).map(|it| it.to_string()),
+        None => super::parse_invitation(argument).map(|invitation| invitation.to_string()),
     }
 }

@@ -60,8 +60,8 @@ pub(crate) async fn sign_in(
             "no trust rule allows this sign-in: log in with an API key, set TENURE_ID_TOKEN, or ask an admin for a rule with --redirect http://127.0.0.1:8250/callback",
         )
     })?;
-    let provider = choose(providers.list, |it| {
-        format!("at {} ({})", it.issuer, it.client_id)
+    let provider = choose(providers.list, |provider| {
+        format!("at {} ({})", provider.issuer, provider.client_id)
     })?;
     let verifier = random_text()?;
     let nonce = random_text()?;
@@ -113,14 +113,18 @@ fn random_text() -> Result<String, Exit> {
 
 /// The endpoint keeps its own query. With another scheme, the system would open files or start programs.
 fn with_query(endpoint: &str, query: &[(&str, &str)]) -> Result<String, Exit> {
-    if !endpoint.starts_with("https://") || !endpoint.bytes().all(|it| it.is_ascii_graphic()) {
+    if !endpoint.starts_with("https://")
+        || !endpoint
+            .bytes()
+            .all(|character| character.is_ascii_graphic())
+    {
         return Err(Exit::config(
             "the provider's authorization endpoint is no https:// URL: tell an admin",
         ));
     }
     let pairs = query
         .iter()
-        .map(|(name, it)| format!("{name}={}", percent_encode(it)));
+        .map(|(name, value)| format!("{name}={}", percent_encode(value)));
     let separator = if endpoint.contains('?') { '&' } else { '?' };
     Ok(format!("{endpoint}{separator}{}", join_with(pairs, "&")))
 }
@@ -129,8 +133,8 @@ fn open_browser(url: &str) -> io::Result<()> {
     let browser = chosen_browser().unwrap_or(SYSTEM_OPENER.into());
     let has_arguments = !Path::new(&browser).exists();
     let mut words = browser
-        .split(|it| it == ' ' && has_arguments)
-        .filter(|it| !it.is_empty());
+        .split(|character| character == ' ' && has_arguments)
+        .filter(|word| !word.is_empty());
     let mut command = Command::new(words.next().unwrap_or_default());
     // The browser outlives this command, and must not get its Ctrl-C or hold its output open.
     command.args(words).arg(url).process_group(0);
@@ -157,6 +161,6 @@ fn choose<T>(mut choices: Vec<T>, describe: impl Fn(&T) -> String) -> Result<T, 
     let mut line = String::new();
     io::stdin().read_line(&mut line)?;
     let number = line.trim().trim_end_matches('.').parse::<usize>().ok();
-    let chosen = number.and_then(|it| choices.into_iter().nth(it.checked_sub(1)?));
+    let chosen = number.and_then(|number| choices.into_iter().nth(number.checked_sub(1)?));
     chosen.ok_or_else(|| Exit::usage("expected one of the listed numbers"))
 }

@@ -106,7 +106,7 @@ async fn read_request(incoming: Incoming, redirects: mpsc::Sender<Redirect>) -> 
     let head = String::from_utf8_lossy(&head);
     let query = head
         .strip_prefix("GET /callback?")
-        .and_then(|it| it.split(' ').next());
+        .and_then(|rest| rest.split(' ').next());
     match query.map(str::to_owned) {
         Some(query) => drop(redirects.send(Redirect { stream, query }).await),
         None => respond(stream, "404 Not Found", "").await,
@@ -127,9 +127,9 @@ impl Redirect {
         let values = self
             .query
             .split('&')
-            .filter_map(move |it| it.strip_prefix(name)?.strip_prefix('='));
-        values.map(|it| {
-            percent_decode_str(&it.replace('+', " "))
+            .filter_map(move |pair| pair.strip_prefix(name)?.strip_prefix('='));
+        values.map(|value| {
+            percent_decode_str(&value.replace('+', " "))
                 .decode_utf8_lossy()
                 .into_owned()
         })
@@ -137,7 +137,7 @@ impl Redirect {
 
     fn code(&self, issuer: &str) -> Result<String, String> {
         // Even an error must not be believed then (RFC 9207, section 2.4).
-        if self.values("iss").any(|it| it != issuer) {
+        if self.values("iss").any(|value| value != issuer) {
             return Err(format!(
                 "the answer is from another issuer than {issuer}: tell an admin"
             ));

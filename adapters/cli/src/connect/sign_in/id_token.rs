@@ -47,7 +47,7 @@ fn read() -> Result<String, Exit> {
 
 fn read_text(file: &Path) -> io::Result<String> {
     let bytes = fs::read(file)?;
-    let text = decode_text(&bytes).map_err(|it| io::Error::other(it.to_string()))?;
+    let text = decode_text(&bytes).map_err(|error| io::Error::other(error.to_string()))?;
     Ok(trim_pasted_value(text).to_owned())
 }
 

@@ -29,7 +29,9 @@ impl Process {
     pub(crate) fn find_child(pid: Pid) -> Option<Self> {
         match pid_namespace_depth() {
             0 => Self::new(ProcStat::read(pid)?, 0),
-            _ => descendants().into_iter().find(|it| it.has_pid(pid)),
+            _ => descendants()
+                .into_iter()
+                .find(|process| process.has_pid(pid)),
         }
     }
 
@@ -135,7 +137,9 @@ impl Children {
                 let entries = read.insert(parent).then(|| listed_children(parent));
                 let children = entries.into_iter().flatten().filter_map(ProcStat::read);
                 // The number of a child that has ended may belong to another process by now.
-                children.filter(|it| read.contains(&it.parent)).collect()
+                children
+                    .filter(|process| read.contains(&process.parent))
+                    .collect()
             }
         }
     }

@@ -13,7 +13,10 @@ pub(crate) fn ignored_signals() -> u64 {
         libc::sigaction(*signal, ptr::null(), &raw mut action) == 0
             && action.sa_sigaction == libc::SIG_IGN
     };
-    (1..32).filter(is_ignored).map(|it| 1 << (it - 1)).sum()
+    (1..32)
+        .filter(is_ignored)
+        .map(|signal| 1 << (signal - 1))
+        .sum()
 }
 
 /// These calls have no manual pages: see `libproc.c`, `proc_info.c` and `kern_sysctl.c` of XNU.
@@ -48,7 +51,7 @@ pub(super) mod process_table {
             group: short.pbsi_pgid.cast_signed(),
             effective_user: short.pbsi_uid,
             is_suspended: short.pbsi_status == libc::SSTOP,
-            start_time: long.map(|it| it.pbi_start_tvsec * 1_000_000 + it.pbi_start_tvusec),
+            start_time: long.map(|info| info.pbi_start_tvsec * 1_000_000 + info.pbi_start_tvusec),
         })
     }
 
@@ -86,7 +89,9 @@ pub(super) mod process_table {
             )
         };
         let texts = answer.get(size_of::<i32>()..len).filter(|_| status == 0)?;
-        let mut texts = texts.split(|byte| *byte == 0).filter(|it| !it.is_empty());
+        let mut texts = texts
+            .split(|byte| *byte == 0)
+            .filter(|text| !text.is_empty());
         texts.nth(1).map(<[u8]>::to_vec)
     }
 }

@@ -36,7 +36,9 @@ impl Process {
 
     /// The scan makes the child's group known before the child can start a process.
     pub(crate) fn find_child(pid: Pid) -> Option<Self> {
-        descendants().into_iter().find(|it| it.has_pid(pid))
+        descendants()
+            .into_iter()
+            .find(|process| process.has_pid(pid))
     }
 
     fn find(pid: Pid) -> Option<Self> {
@@ -86,7 +88,7 @@ impl Process {
     }
 
     pub(crate) fn was_started_as(&self, name: &str) -> bool {
-        process_table::first_argument(self.pid).is_some_and(|it| it == name.as_bytes())
+        process_table::first_argument(self.pid).is_some_and(|argument| argument == name.as_bytes())
     }
 }
 
@@ -163,7 +165,7 @@ pub(crate) fn descendants() -> Vec<Process> {
 /// processes have ended.
 pub(crate) fn has_orphans() -> bool {
     lock(&TRACKER).as_mut().is_some_and(|tracker| {
-        tracker.known.iter().any(|it| it.row().is_some()) || !tracker.scan().is_empty()
+        tracker.known.iter().any(|process| process.row().is_some()) || !tracker.scan().is_empty()
     })
 }
 

@@ -69,15 +69,16 @@ pub(super) fn send_all(large: &mut LargeState) {
 /// What the host reads for `/metrics`, and after a change of the token key.
 fn read_as_host(large: &mut LargeState) {
     let rig = &mut large.rig;
-    let now = (rig.machine().applied(), rig.machine().stamp());
+    let slot = rig.machine().applied();
+    let stamp = rig.machine().stamp();
     let sample = rig.read(|it| {
         (
             it.most_contended(10).len(),
-            it.largest_queues(100, now.1).len(),
+            it.largest_queues(100, stamp).len(),
         )
     });
     assert_eq!(sample, (10, 100));
-    let mut count = OldTokenCount::new(rig.machine().applied(), rig.machine().stamp());
+    let mut count = OldTokenCount::new(slot, stamp);
     let older = (0..).find_map(|_| rig.read(|machine| count.resume(machine)));
     assert_eq!(
         older,

@@ -7,7 +7,7 @@ use super::*;
 use crate::base::ids::{Slot, Version};
 use crate::base::time::ClusterTime;
 use crate::node::output::{
-    CurrentUser, Failure, LogPoint, QueryResult, Reply, ServerList, SessionHoldings, Verification,
+    Failure, LogPoint, QueryResult, Reply, ServerList, SessionHoldings, Verification,
 };
 use crate::protocol::answer::{Answer, Grant, Refusal, Table};
 use crate::query::{DetailedEventPage, DryRun, EventPage, Page, SessionContents, Verdict};

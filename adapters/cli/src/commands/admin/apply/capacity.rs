@@ -15,18 +15,25 @@ use tenure_core::protocol::tags::Tags;
 pub(super) fn check(cluster: &Cluster, target: &State) -> Result<(), Exit> {
     // Old zones and permissions go only after the new ones exist.
     let both = BTreeSet::from_iter(cluster.state().keys().chain(target.keys()));
-    let zones = both.iter().filter(|it| matches!(it, Item::Zone { .. }));
+    let zones = both.iter().filter(|item| matches!(item, Item::Zone { .. }));
     require_room("zones", zones.count(), ZONES_MAX)?;
     let rules = both
         .iter()
-        .filter(|it| matches!(it, Item::Permission { .. }));
+        .filter(|item| matches!(item, Item::Permission { .. }));
     require_room("permissions", rules.count(), RULES_MAX)?;
-    let keys = target.keys().filter(|it| matches!(it, Item::Key { .. }));
+    let keys = target
+        .keys()
+        .filter(|item| matches!(item, Item::Key { .. }));
     require_room("API keys", keys.count(), API_KEYS_MAX)?;
-    let rules = target.keys().filter(|it| matches!(it, Item::Trust { .. }));
+    let rules = target
+        .keys()
+        .filter(|item| matches!(item, Item::Trust { .. }));
     require_room("trust rules", rules.count(), TRUST_RULES_MAX)?;
     let growth = target.iter().map(|(item, new)| {
-        let old = cluster.state().get(item).map(|it| config_bytes(item, it));
+        let old = cluster
+            .state()
+            .get(item)
+            .map(|fields| config_bytes(item, fields));
         config_bytes(item, new).saturating_sub(old.unwrap_or_default())
     });
     let bound = cluster.byte_bound();
@@ -49,7 +56,7 @@ fn config_bytes(item: &Item, fields: &Fields) -> usize {
         Item::Key { user, .. } => user.len() + 44,
         Item::Trust { user, tokens } => user.len() + tokens.to_string().len() + values + 16,
         Item::Permission { user, text, .. } => {
-            let locks = match parse_permission(text).map(|it| it.locks) {
+            let locks = match parse_permission(text).map(|permission| permission.locks) {
                 Ok(Locks::Under(key) | Locks::One(key) | Locks::With(key)) => key.len(),
                 Ok(Locks::All) | Err(_) => 0,
             };

@@ -215,7 +215,7 @@ impl Cluster {
 
     /// The user who runs this command, if that user depends on permissions.
     pub(super) fn caller(&self) -> Option<&str> {
-        self.caller.as_deref().filter(|it| *it != "root")
+        self.caller.as_deref().filter(|name| *name != "root")
     }
 
     pub(super) const fn member_count(&self) -> usize {
@@ -239,7 +239,7 @@ impl Cluster {
     pub(super) fn is_withdrawn(&self, key_id: &str) -> bool {
         key_id
             .get(..16)
-            .is_some_and(|it| self.withdrawn_keys.contains(it))
+            .is_some_and(|prefix| self.withdrawn_keys.contains(prefix))
     }
 
     pub(super) fn has_token_key_of(&self, key_id: &str) -> bool {

@@ -124,7 +124,7 @@ pub(super) fn borrow_pairs(fields: &Fields) -> Vec<(&str, &str)> {
 /// The new values that differ. A request keeps the quotas that it does not name.
 fn changed_fields(step: &Step<'_>) -> Fields {
     let quotas = step.item.quota_names().iter();
-    let mut fields = Fields::from_iter(quotas.map(|it| ((*it).into(), NONE.into())));
+    let mut fields = Fields::from_iter(quotas.map(|name| ((*name).into(), NONE.into())));
     fields.extend(step.new.cloned().unwrap_or_default());
     fields.retain(|name, _| step.new.is_some() && step.changes(name));
     fields
@@ -140,12 +140,13 @@ fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
     };
     match step.item {
         Item::Settings => {
-            let each = form.into_iter().map(|it| Fields::from([it]));
+            let each = form.into_iter().map(|field| Fields::from([field]));
             requests("PATCH", "/v1/config".into(), each.collect())
         }
         Item::Zone { zone } => {
             // These need requests of their own. The first request creates the zone.
-            let [group, rate] = ["group", "rate"].map(|it| Some([form.remove_entry(it)?].into()));
+            let [group, rate] =
+                ["group", "rate"].map(|name| Some([form.remove_entry(name)?].into()));
             let forms = [group, Some(form), rate].into_iter().flatten();
             requests(method, Route::zone(zone), forms.collect())
         }
@@ -164,14 +165,14 @@ fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
             let new = step.new.cloned().unwrap_or_default();
             let mut old = step.old.into_iter().flat_map(Fields::keys);
             // An addition keeps a label that another client has just set.
-            match old.all(|it| new.contains_key(it)) {
+            match old.all(|name| new.contains_key(name)) {
                 true => post("label", "set", &form),
                 false => post("write", "labels", &new),
             }
         }
         Item::Permission { user, zone, text } => {
             form.insert("right".into(), text.clone());
-            form.extend(zone.clone().map(|it| ("zone".into(), it)));
+            form.extend(zone.clone().map(|zone| ("zone".into(), zone)));
             let verb = step.new.map_or("disallow", |_| "allow");
             let route = Route::user(user).verb(verb);
             requests("POST", route, vec![form])
@@ -186,7 +187,7 @@ fn requests_for(step: &Step<'_>, cluster: &Cluster) -> Requests {
         }
         Item::Trust { user, tokens } => {
             let id = cluster.trust_rule_id(step.item);
-            match step.new.map(|it| tokens.to_rule(user, it)) {
+            match step.new.map(|fields| tokens.to_rule(user, fields)) {
                 Some(rule) => requests("POST", rules_route(user), vec![rule_form(&rule)]),
                 None => requests(
                     method,

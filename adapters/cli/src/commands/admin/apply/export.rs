@@ -39,7 +39,7 @@ fn format_state(state: &State) -> String {
             Vec::from_iter(
                 fields
                     .iter()
-                    .map(|(name, it)| format!("{name} = {}", quote(it))),
+                    .map(|(name, value)| format!("{name} = {}", quote(value))),
             )
         };
         match item {
@@ -59,8 +59,8 @@ fn format_state(state: &State) -> String {
             }
             Item::Permission { user, zone, text } => {
                 let mut fields = fields.clone();
-                let zone = zone.clone().filter(|it| it != DEFAULT_ZONE);
-                fields.extend(zone.map(|it| ("zone".into(), it)));
+                let zone = zone.clone().filter(|zone| zone != DEFAULT_ZONE);
+                fields.extend(zone.map(|zone| ("zone".into(), zone)));
                 let entry = match fields.is_empty() {
                     true => quote(text),
                     false => format!(
@@ -116,14 +116,17 @@ fn format_trust_rule(rule: &TrustRule) -> String {
         quote(&format_ms(rule.key_ttl_ms))
     );
     if rule.is_for_people() {
-        let redirects = rule.redirect_uris.iter().map(|it| quote(it));
+        let redirects = rule.redirect_uris.iter().map(|uri| quote(uri));
         entry += &format!(", redirects = [{}]", join_with(redirects, ", "));
     }
     format!("{{ {entry} }}")
 }
 
 fn inline_fields(fields: &Fields) -> String {
-    let is_number = |text: &str| text.parse::<u32>().is_ok_and(|it| it.to_string() == text);
+    let is_number = |text: &str| {
+        text.parse::<u32>()
+            .is_ok_and(|number| number.to_string() == text)
+    };
     let pairs = fields.iter().map(|(name, value)| match is_number(value) {
         true => format!("{name} = {value}"),
         false => format!("{name} = {}", quote(value)),
@@ -134,7 +137,7 @@ fn inline_fields(fields: &Fields) -> String {
 fn key(name: &str) -> String {
     match name
         .chars()
-        .all(|it| it.is_ascii_alphanumeric() || "-_".contains(it))
+        .all(|character| character.is_ascii_alphanumeric() || "-_".contains(character))
     {
         true => name.into(),
         false => quote(name),

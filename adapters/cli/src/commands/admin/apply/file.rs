@@ -85,7 +85,12 @@ impl StateFile {
     fn error_at(&self, offset: usize, reason: &str) -> Exit {
         let before = self.text.get(..offset).unwrap_or(&self.text);
         let line = before.matches('\n').count() + 1;
-        let column = before.chars().rev().take_while(|it| *it != '\n').count() + 1;
+        let column = before
+            .chars()
+            .rev()
+            .take_while(|character| *character != '\n')
+            .count()
+            + 1;
         let path = self.path.display();
         Exit::config(terminal_safe_text(format!(
             "{path}:{line}:{column}: {reason}"
@@ -93,7 +98,7 @@ impl StateFile {
     }
 
     fn add(&mut self, node: Node<'_>, item: Item, fields: Fields) -> Result<(), Mistake> {
-        if self.state.get(&item).is_some_and(|it| *it != fields) {
+        if self.state.get(&item).is_some_and(|known| *known != fields) {
             return Err(node.mistake(format!(
                 "{item}: the file has this twice, with different values"
             )));
@@ -107,8 +112,8 @@ impl StateFile {
         for section in root.fields(&["settings", "zones", "users"])? {
             let mut entries = section.entries()?.into_iter();
             match section.name() {
-                "zones" => entries.try_for_each(|it| self.read_zone(it))?,
-                "users" => entries.try_for_each(|it| self.read_user(it))?,
+                "zones" => entries.try_for_each(|entry| self.read_zone(entry))?,
+                "users" => entries.try_for_each(|entry| self.read_user(entry))?,
                 _ => self.add(
                     section,
                     Item::Settings,
@@ -121,7 +126,7 @@ impl StateFile {
 
     fn read_zone(&mut self, node: Node<'_>) -> Result<(), Mistake> {
         let zone = node.name();
-        check_zone_name(zone).map_err(|it| node.mistake(it))?;
+        check_zone_name(zone).map_err(|error| node.mistake(error))?;
         let item = Item::zone(zone);
         let names = [item.quota_names(), &["group"]].concat();
         self.add(
@@ -139,7 +144,7 @@ impl StateFile {
             }
         }
         for labels in node.get("labels").map_or(Ok(Vec::new()), Node::entries)? {
-            let key = parse_lock_name(labels.name()).map_err(|it| labels.mistake(it))?;
+            let key = parse_lock_name(labels.name()).map_err(|error| labels.mistake(error))?;
             if key.path_prefix().is_some() || labels.name().ends_with('*') {
                 return Err(labels.mistake("a prefix has no labels: set them on each lock"));
             }
@@ -181,7 +186,7 @@ impl StateFile {
         if !right.verb.is_cluster_wide() {
             text += &format!(" {}", format_pattern(&right.locks));
             zone.get_or_insert(DEFAULT_ZONE.into());
-        } else if zone.take().is_some_and(|it| it != "*") {
+        } else if zone.take().is_some_and(|zone| zone != "*") {
             return Err(node.mistake(format!("{text} applies to all zones: name none")));
         }
         if right.verb != Verb::Lock && !fields.is_empty() {
@@ -191,13 +196,13 @@ impl StateFile {
             user: user.clone(),
             right,
         });
-        change.check().map_err(|it| node.mistake(it))?;
+        change.check().map_err(|error| node.mistake(error))?;
         self.add(node, Item::Permission { user, zone, text }, fields)
     }
 
     fn read_key(&mut self, user: String, node: Node<'_>) -> Result<(), Mistake> {
         let fields = read_fields(node, &["expires"], &["id"])?;
-        let id = node.require("id")?.parse(|it| normalize("id", it))?;
+        let id = node.require("id")?.parse(|text| normalize("id", text))?;
         node.require("expires")?;
         let change = Change::ApiKey {
             user: user.clone(),
@@ -206,7 +211,7 @@ impl StateFile {
             is_only: false,
             right: None,
         };
-        change.check().map_err(|it| node.mistake(it))?;
+        change.check().map_err(|error| node.mistake(error))?;
         self.add(node, Item::Key { user, id }, fields)
     }
 }
@@ -214,11 +219,11 @@ impl StateFile {
 /// Reads the fields `names` of a table, and leaves `others` to the caller.
 fn read_fields(table: Node<'_>, names: &[&str], others: &[&str]) -> Result<Fields, Mistake> {
     let all = table.fields(&[others, names].concat())?.into_iter();
-    all.filter(|it| names.contains(&it.name()))
-        .map(|it| {
+    all.filter(|entry| names.contains(&entry.name()))
+        .map(|entry| {
             Ok((
-                it.name().into(),
-                it.parse(|text| normalize(it.name(), text))?,
+                entry.name().into(),
+                entry.parse(|text| normalize(entry.name(), text))?,
             ))
         })
         .collect()
@@ -229,8 +234,8 @@ fn read_limit(node: Node<'_>, limits: Node<'_>) -> Result<Fields, Mistake> {
     let mut fields = read_fields(node, &["max", "per"], &["group"])?;
     node.require("max")?;
     let mut group = node.require("group")?.parse(Group::from_text)?;
-    let max = fields.get("max").and_then(|it| it.parse().ok());
-    check_limit_definition(node.name(), &group, max).map_err(|it| node.mistake(it))?;
+    let max = fields.get("max").and_then(|text| text.parse().ok());
+    check_limit_definition(node.name(), &group, max).map_err(|error| node.mistake(error))?;
     if let Some((name, _)) = node.name().split_once('/') {
         if let Some(per) = node.get("per") {
             return Err(per.mistake("an override has the period of its limit: remove per"));

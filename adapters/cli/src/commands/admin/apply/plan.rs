@@ -49,7 +49,7 @@ pub(super) fn plan<'a>(from: &'a State, to: &'a State) -> Vec<Step<'a>> {
     for item in BTreeSet::from_iter(from.keys().chain(to.keys())) {
         let mut old = from.get(item);
         let new = to.get(item);
-        if is_replaced(item) || item.parent().is_some_and(|it| is_replaced(&it)) {
+        if is_replaced(item) || item.parent().is_some_and(|parent| is_replaced(&parent)) {
             steps.push(Step {
                 item,
                 old: old.take(),
@@ -89,13 +89,13 @@ impl<'a> Users<'a> {
 
 impl Step<'_> {
     fn phase(&self, before: &Users<'_>, after: &Users<'_>) -> Phase {
-        let loses_all_keys = |it| {
-            before.with_key.contains(it)
-                && !after.with_key.contains(it)
-                && !after.with_trust.contains(it)
+        let loses_all_keys = |user| {
+            before.with_key.contains(user)
+                && !after.with_key.contains(user)
+                && !after.with_trust.contains(user)
         };
         let has_only_keys =
-            |it| before.with_key.contains(it) && !before.with_permission.contains(it);
+            |user| before.with_key.contains(user) && !before.with_permission.contains(user);
         match (self.item, self.new.is_some()) {
             (Item::Trust { .. }, true) => Phase::SetTrust,
             (Item::Trust { .. }, false) => Phase::RemoveTrust,
@@ -119,7 +119,7 @@ impl Step<'_> {
     }
 
     pub(super) fn changes(&self, name: &str) -> bool {
-        self.old.and_then(|it| it.get(name)) != self.new.and_then(|it| it.get(name))
+        self.old.and_then(|fields| fields.get(name)) != self.new.and_then(|fields| fields.get(name))
     }
 }
 

@@ -117,6 +117,6 @@ pub(super) fn limit_shape(limit: &Fields) -> [Option<&String>; 2] {
 }
 
 pub(super) fn key_expiry(key: &Fields) -> Timestamp {
-    let time = key.get("expires").and_then(|it| it.parse().ok());
+    let time = key.get("expires").and_then(|text| text.parse().ok());
     time.expect("both readers give each key a time")
 }

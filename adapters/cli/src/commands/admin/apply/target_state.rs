@@ -47,8 +47,10 @@ impl PruneArgs {
             }
             Item::Limit { zone, name } if cluster.is_in_use(item) => {
                 let path = format!("{zone}/{name}");
-                let limit = name.split_once('/').map(|it| format!("{zone}/{}", it.0));
-                let is_named = |it: &String| *it == path || Some(it) == limit.as_ref();
+                let limit = name
+                    .split_once('/')
+                    .map(|parts| format!("{zone}/{}", parts.0));
+                let is_named = |other: &String| *other == path || Some(other) == limit.as_ref();
                 (!self.remove_limit.iter().any(is_named)).then(|| format!("--remove-limit {path}"))
             }
             _ => None,
@@ -83,15 +85,18 @@ impl<'a> Target<'a> {
         }
         for (item, fields) in &named {
             let fields = target.fields_for(item, fields)?;
-            target.state.extend(fields.map(|it| (item.clone(), it)));
+            target
+                .state
+                .extend(fields.map(|fields| (item.clone(), fields)));
         }
         // The order of items has each parent before its parts.
         for (item, fields) in cluster
             .state()
             .iter()
-            .filter(|it| !named.contains_key(it.0))
+            .filter(|entry| !named.contains_key(entry.0))
         {
-            let is_kept = |it: Item| !named.contains_key(&it) && target.state.contains_key(&it);
+            let is_kept =
+                |other: Item| !named.contains_key(&other) && target.state.contains_key(&other);
             // A rule that was deleted from the file must not silently go on admitting people.
             let is_trust = matches!(item, Item::Trust { .. });
             if is_trust || prune.is_on() && !item.parent().is_some_and(is_kept) {
@@ -131,17 +136,19 @@ impl<'a> Target<'a> {
             Item::Key { id, .. } if !self.takes_key(item, id, &new) => return Ok(old.cloned()),
             Item::Labels { .. } if new.is_empty() => return Ok(None),
             Item::Zone { .. } => {
-                let wanted = new.remove("group").filter(|it| it != HOME_NAME);
-                let group = old.map_or(wanted.as_ref(), |it| it.get("group"));
+                let wanted = new.remove("group").filter(|group| group != HOME_NAME);
+                let group = old.map_or(wanted.as_ref(), |fields| fields.get("group"));
                 if named.contains_key("group") && group != wanted.as_ref() {
                     self.warn(
                         item,
                         "stays in another group than the file says: see `tenure group ls`",
                     );
                 }
-                new.extend(group.map(|it| ("group".into(), it.clone())));
+                new.extend(group.map(|group| ("group".into(), group.clone())));
             }
-            Item::Limit { .. } if old.is_some_and(|it| limit_shape(it) != limit_shape(&new)) => {
+            Item::Limit { .. }
+                if old.is_some_and(|fields| limit_shape(fields) != limit_shape(&new)) =>
+            {
                 if let Some(option) = self.prune.missing_option(item, self.cluster) {
                     let reason =
                         format!("another group or period replaces the limit: add {option}");

@@ -60,7 +60,7 @@ impl<'a> Node<'a> {
     /// The entries of a table, which may have only these names.
     pub(super) fn fields(self, names: &[&str]) -> Result<Vec<Self>, Mistake> {
         let entries = self.entries()?;
-        let Some(unknown) = entries.iter().find(|it| !names.contains(&it.name)) else {
+        let Some(unknown) = entries.iter().find(|entry| !names.contains(&entry.name)) else {
             return Ok(entries);
         };
         let hint = match unknown.is_table() && !self.name.is_empty() {
@@ -85,7 +85,10 @@ impl<'a> Node<'a> {
     /// A single value counts as a list of one.
     pub(super) fn elements(self) -> Vec<Self> {
         let list = self.value.get_ref().as_array();
-        list.map_or_else(|| vec![self], |it| it.iter().map(Self::unnamed).collect())
+        list.map_or_else(
+            || vec![self],
+            |items| items.iter().map(Self::unnamed).collect(),
+        )
     }
 
     /// Parses a single value, which means the same with and without quotes.

@@ -33,10 +33,10 @@ impl fmt::Display for TrustMatch {
 
 impl TrustMatch {
     pub(super) fn to_rule(&self, user: &str, fields: &Fields) -> TrustRule {
-        let ttl = fields.get("ttl").and_then(|it| parse_ms(it).ok());
+        let ttl = fields.get("ttl").and_then(|text| parse_ms(text).ok());
         let redirects = fields
             .get("redirects")
-            .and_then(|it| serde_json::from_str(it).ok());
+            .and_then(|text| serde_json::from_str(text).ok());
         TrustRule {
             user: user.into(),
             issuer: self.issuer.clone(),
@@ -75,7 +75,8 @@ pub(super) fn fields_of(rule: &TrustRule) -> Fields {
 
 pub(super) fn rule_of_table(user: &str, node: Node<'_>) -> Result<TrustRule, Mistake> {
     node.fields(&["issuer", "audience", "claims", "name", "ttl", "redirects"])?;
-    let text = |it: Node<'_>| it.parse(|it| Ok::<_, Infallible>(trim_pasted_value(it).to_owned()));
+    let text =
+        |node: Node<'_>| node.parse(|text| Ok::<_, Infallible>(trim_pasted_value(text).to_owned()));
     let mut claims = BTreeSet::new();
     for claim in node.require("claims")?.entries()? {
         // Either would silently give another condition.
@@ -84,7 +85,7 @@ pub(super) fn rule_of_table(user: &str, node: Node<'_>) -> Result<TrustRule, Mis
         }
         for value in claim.elements() {
             claims.insert(
-                value.parse(|it| ClaimCondition::parse(&format!("{}={it}", claim.name())))?,
+                value.parse(|text| ClaimCondition::parse(&format!("{}={text}", claim.name())))?,
             );
         }
     }
@@ -97,10 +98,12 @@ pub(super) fn rule_of_table(user: &str, node: Node<'_>) -> Result<TrustRule, Mis
         name_claim: text(node.require("name")?)?,
         key_ttl_ms: node
             .get("ttl")
-            .map_or(Ok(TrustRule::DEFAULT_KEY_TTL_MS), |it| it.parse(parse_ms))?,
+            .map_or(Ok(TrustRule::DEFAULT_KEY_TTL_MS), |node| {
+                node.parse(parse_ms)
+            })?,
         redirect_uris: redirects.map(text).collect::<Result<_, _>>()?,
         ..TrustRule::default()
     };
-    rule.check().map_err(|it| node.mistake(it))?;
+    rule.check().map_err(|error| node.mistake(error))?;
     Ok(rule)
 }

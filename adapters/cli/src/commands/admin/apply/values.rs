@@ -59,7 +59,7 @@ pub(super) fn normalize(name: &str, text: &str) -> Result<String, String> {
         "expires" => parse_time(text)
             .ok_or("expected a date, such as 2030-01-31, or a time with its offset, such as 2030-01-31T12:00:00Z")?
             .to_string(),
-        "id" if text.len() == 64 && text.bytes().all(|it| it.is_ascii_hexdigit()) => text.to_lowercase(),
+        "id" if text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit()) => text.to_lowercase(),
         "id" => return Err("expected the 64 digits that `tenure api-key` prints, not the key itself".into()),
         "group" | "zone" => text.into(),
         _ => unreachable!("the callers know their fields"),
@@ -67,7 +67,7 @@ pub(super) fn normalize(name: &str, text: &str) -> Result<String, String> {
 }
 
 fn bound<T: FromStr + ToString>(text: &str) -> Option<String> {
-    let number = parse_integer::<T>(text).map(|it| it.to_string());
+    let number = parse_integer::<T>(text).map(|number| number.to_string());
     number.or_else(|| is_unbounded_keyword(text).then(|| NONE.into()))
 }
 
@@ -107,7 +107,7 @@ fn parse_time(text: &str) -> Option<Timestamp> {
 pub(super) fn parse_permission(text: &str) -> Result<Right, String> {
     let text = text.trim();
     let (verb, locks) = text.split_once(char::is_whitespace).unwrap_or((text, ""));
-    let verb = Verb::named(verb).filter(|it| it.is_cluster_wide() == locks.is_empty());
+    let verb = Verb::named(verb).filter(|verb| verb.is_cluster_wide() == locks.is_empty());
     let expected = "expected read, lock or force with the locks, such as \"lock deploy/*\"; or backup, or admin";
     let mut right = Right::unrestricted(verb.ok_or(expected)?);
     if !locks.is_empty() {
@@ -120,7 +120,7 @@ pub(super) fn parse_permission(text: &str) -> Result<Right, String> {
 pub(super) fn format_lock(key: &Key) -> String {
     match key.doubt() {
         Some(lint) if lint.is_slip() => key.in_quotes(),
-        _ if key.path().is_some_and(|it| it.ends_with('*')) => key.in_quotes(),
+        _ if key.path().is_some_and(|path| path.ends_with('*')) => key.in_quotes(),
         _ => key.to_string(),
     }
 }

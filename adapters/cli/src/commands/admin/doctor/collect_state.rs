@@ -52,7 +52,7 @@ pub(super) async fn check_cluster(service: &ServiceArgs) -> Vec<Check> {
         Err(exit) => return vec![no_cluster_state_error(exit)],
     };
     let remove = endpoint_removal_advice(service, &one.endpoint);
-    let mut problems = check_cluster_ids((cluster, known), &answers, &remove);
+    let mut problems = check_cluster_ids(cluster, known, &answers, &remove);
     problems.extend(
         check_unreachable_endpoints(service, &answers, known, &found.servers, &remove).await,
     );
@@ -109,7 +109,8 @@ fn no_cluster_state_error(exit: Exit) -> Check {
 
 /// The servers on loopback that require no key, if another one there does.
 async fn check_unauthenticated_servers(servers: &ClusterState) -> Vec<Check> {
-    let (mut open, mut does_any_require) = (Vec::new(), false);
+    let mut open = Vec::new();
+    let mut does_any_require = false;
     let is_loopback = |http: &str| Address::parse(http).is_ok_and(|at| at.is_loopback());
     for server in servers
         .servers
@@ -146,7 +147,8 @@ async fn check_unauthenticated_servers(servers: &ClusterState) -> Vec<Check> {
 
 /// The endpoints, and the data directory of `--root`, that belong to another cluster than `checked`.
 fn check_cluster_ids(
-    (checked, known): (Option<ClusterId>, &Servers),
+    checked: Option<ClusterId>,
+    known: &Servers,
     answers: &[EndpointAnswer],
     remove: &str,
 ) -> Vec<Check> {
@@ -214,8 +216,8 @@ async fn collect_findings(
     let servers = ClusterState::fetch_for_cluster(cluster, &addresses).await?;
     let took = clock::now().since(before);
     addresses.retain(|http| {
-        let mut there = servers.servers.iter().filter(|it| it.http == *http);
-        there.clone().next().is_none() || there.any(|it| it.status.is_some())
+        let mut there = servers.servers.iter().filter(|server| server.http == *http);
+        there.clone().next().is_none() || there.any(|server| server.status.is_some())
     });
     // Without a majority no server answers these queries. That is worse than any problem that they
     // could show.

@@ -94,7 +94,8 @@ fn init_server_credentials(file: &Path, settings: &Settings) {
 fn check_token_key(settings: &Settings) -> Check {
     let group = "token key";
     let data = &settings.data;
-    let is_shared = matches!(&settings.origin, ClusterSource::Hosts(it) if it.members().len() > 1);
+    let is_shared =
+        matches!(&settings.origin, ClusterSource::Hosts(config) if config.members().len() > 1);
     let path = match &settings.token_key {
         TokenKeyLocation::Own(path) if !is_shared && !path.exists() && is_first_start(data) => {
             let summary = format!("{} is created at the first start", path.display());
@@ -166,7 +167,7 @@ fn check_loopback_name(settings: &Settings) -> Option<Check> {
     let own = &settings.member.peer;
     let any = bind_for_loopback_name(own).filter(|_| settings.bind.is_none())?;
     let others = settings.origin.other_addresses();
-    let remote = others.iter().find(|it| !is_own_address(it))?;
+    let remote = others.iter().find(|address| !is_own_address(address))?;
     let check = Check::error(
         "addresses",
         format!("the server at {remote} can't reach this one"),

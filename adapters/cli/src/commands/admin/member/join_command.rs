@@ -15,7 +15,8 @@ pub(crate) struct JoinCommand {
 
 /// The invitation with this secret, if the cluster uses TLS.
 pub(super) fn tls_invitation(secret: &str) -> Option<Invitation> {
-    Invitation::parse(secret).filter(|it| credentials::is_cluster_authority_id(it.ca_digits()))
+    Invitation::parse(secret)
+        .filter(|invitation| credentials::is_cluster_authority_id(invitation.ca_digits()))
 }
 
 /// Servers do not send their token keys during a rotation, so a new server needs a copy.
@@ -39,10 +40,10 @@ impl JoinCommand {
         let is_loopback = |at: &&str| Address::parse(at).is_ok_and(|at| at.is_loopback());
         let (secret, listen, placeholders) = match tls_invitation(secret) {
             // On loopback a server without this flag lets every local program do everything.
-            Some(it) if addresses.iter().all(is_loopback) => {
-                (it.to_string(), "HOST:7600 --require-keys", WITH_TLS)
+            Some(invitation) if addresses.iter().all(is_loopback) => {
+                (invitation.to_string(), "HOST:7600 --require-keys", WITH_TLS)
             }
-            Some(it) => (it.to_string(), "HOST:7600", WITH_TLS),
+            Some(invitation) => (invitation.to_string(), "HOST:7600", WITH_TLS),
             // Without TLS the cluster does not send its token key.
             None => (
                 secret.to_owned(),

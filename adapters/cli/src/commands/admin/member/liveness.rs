@@ -40,7 +40,8 @@ async fn time_since_last_ping(id: u64, addresses: &[String]) -> Result<Duration,
     for answer in tasks {
         if let Ok(Some(text)) = answer.await {
             let value = text.lines().find_map(|line| line.strip_prefix(&series));
-            let silence = value.and_then(|it| Duration::try_from_secs_f64(it.parse().ok()?).ok());
+            let silence =
+                value.and_then(|text| Duration::try_from_secs_f64(text.parse().ok()?).ok());
             silences.push(silence.unwrap_or(Duration::MAX));
         }
     }

@@ -138,7 +138,9 @@ fn find_member<'a>(members: &'a [MemberBody], id: u64) -> Option<&'a MemberBody<
 }
 
 fn form_field<'a>(form: &[(&str, &'a str)], name: &str) -> Option<&'a str> {
-    form.iter().find(|it| it.0 == name).map(|it| it.1)
+    form.iter()
+        .find(|field| field.0 == name)
+        .map(|field| field.1)
 }
 
 /// The server that was added to replace this member, and does not vote yet.

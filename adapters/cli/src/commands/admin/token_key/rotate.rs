@@ -52,7 +52,10 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
         .clone()
         .map_or_else(|| generate_keys(&root_keys, &servers), Ok)?;
     let new_id = token_key::key_id(&Secrets::new(keys.token_key()));
-    if servers.iter().all(|it| it.status.token_key == new_id) {
+    if servers
+        .iter()
+        .all(|server| server.status.token_key == new_id)
+    {
         return finish(&args.file, &keys);
     }
     let rotation = Rotation::of(&keys)?;
@@ -64,7 +67,7 @@ pub(super) async fn run(args: &TokenKeyArgs) -> Result<(), Exit> {
     // Clients need time for the new authority, also those that no list shows. So one run never swaps and drops.
     let was_swapped = servers
         .iter()
-        .all(|it| rotation.stage_of(it) >= Some(Swapped));
+        .all(|server| rotation.stage_of(server) >= Some(Swapped));
     if !was_swapped {
         rotation.advance(Added, &servers, timeout).await?;
         servers = fetch_servers(&home, timeout).await?;
@@ -121,7 +124,11 @@ fn read_saved_keys(file: &Path, root: &Path) -> Result<Option<Secrets>, Exit> {
 
 fn generate_keys(old: &Secrets, servers: &[Server]) -> Result<Secrets, Exit> {
     let old_id = token_key::key_id(old);
-    if old.second_key_role().is_some() || servers.iter().any(|it| it.status.token_key != old_id) {
+    if old.second_key_role().is_some()
+        || servers
+            .iter()
+            .any(|server| server.status.token_key != old_id)
+    {
         return Err(Exit::refused(
             "another rotation is unfinished: repeat its command with its file, or see `tenure doctor`",
         ));
@@ -177,7 +184,10 @@ impl Rotation {
             Swapped => Added,
             Dropped => Swapped,
         };
-        if let Some(server) = servers.iter().find(|it| self.stage_of(it) < Some(needed)) {
+        if let Some(server) = servers
+            .iter()
+            .find(|server| self.stage_of(server) < Some(needed))
+        {
             return Err(server
                 .error("it is in another rotation, or has missed a stage: see `tenure doctor`"));
         }
@@ -212,14 +222,15 @@ impl Rotation {
 
     /// A message for each group whose locks or sign-ins may need the old key.
     fn describe_old_tokens(&self, servers: &[Server]) -> Vec<String> {
-        let describe = |it: &Server| {
-            let reason = old_tokens_blocker(it.status.id, &it.status)?;
-            (self.stage_of(it) != Some(Dropped)).then(|| format!("in group {}, {reason}", it.group))
+        let describe = |server: &Server| {
+            let reason = old_tokens_blocker(server.status.id, &server.status)?;
+            (self.stage_of(server) != Some(Dropped))
+                .then(|| format!("in group {}, {reason}", server.group))
         };
         let groups = servers.chunk_by(|one, next| one.group == next.group);
         Vec::from_iter(groups.filter_map(|group| {
-            let blocked = group.iter().filter(|it| describe(it).is_some());
-            describe(blocked.min_by_key(|it| Reverse(it.status.older_logins_ms))?)
+            let blocked = group.iter().filter(|server| describe(server).is_some());
+            describe(blocked.min_by_key(|server| Reverse(server.status.older_logins_ms))?)
         }))
     }
 }

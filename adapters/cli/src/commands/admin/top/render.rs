@@ -56,17 +56,19 @@ impl LockRow {
     pub(super) fn new(lock: &LockBody) -> Self {
         let holder = lock.holders.first();
         let lost = lock.lost.first();
-        let left_ms = holder.and_then(|it| it.remaining_ms);
+        let left_ms = holder.and_then(|holder| holder.remaining_ms);
         Self {
             name: format_json_lock_name(&lock.lock),
             waiting: lock.waiting,
-            longest_wait_ms: lock.waiters.iter().map(|it| it.waiting_ms).max(),
-            held_ms: holder.map(|it| it.held_ms),
+            longest_wait_ms: lock.waiters.iter().map(|waiter| waiter.waiting_ms).max(),
+            held_ms: holder.map(|holder| holder.held_ms),
             remaining_ms: left_ms.or_else(|| lost?.lock_delay_remaining_ms),
             holder: match (holder, lost) {
                 (Some(holder), _) => format_holder_body(holder),
-                (None, Some(it)) => format!("{} (lock delay)", terminal_safe_text(&*it.holder)),
-                _ if lock.waiters.first().is_some_and(|it| it.tainted) => "a taint".to_owned(),
+                (None, Some(lost)) => format!("{} (lock delay)", terminal_safe_text(&*lost.holder)),
+                _ if lock.waiters.first().is_some_and(|waiter| waiter.tainted) => {
+                    "a taint".to_owned()
+                }
                 _ => String::new(),
             },
             other_holders: lock.holders.len().saturating_sub(1),
@@ -206,7 +208,8 @@ impl TopView {
             || "NO LEADER: last known state".to_owned(),
             |leader| format!("server {leader} leads"),
         );
-        let (up, all) = (servers.up_servers().count(), servers.servers.len());
+        let up = servers.up_servers().count();
+        let all = servers.servers.len();
         let rate = self
             .previous
             .as_ref()
@@ -252,7 +255,8 @@ fn format_disks(servers: &ClusterState) -> String {
         .up_servers()
         .map(|(_, status)| status.disk.free_bytes)
         .min();
-    let (slowest, free) = (servers.slowest_sync_ms(), free.unwrap_or_default() >> 30);
+    let slowest = servers.slowest_sync_ms();
+    let free = free.unwrap_or_default() >> 30;
     format!("disks: {slowest:.1} ms a sync, {free} GiB free")
 }
 

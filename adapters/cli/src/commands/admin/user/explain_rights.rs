@@ -50,7 +50,8 @@ pub(crate) async fn explain(user: &str, args: &AcquireArgs) -> Result<(), Exit> 
         likely_zones: Vec::new(),
     });
     let name_of = |id: ZoneId| zones.get(usize::try_from(id.get()).ok()?);
-    let forbidden = forbidden.map(|it| it.with_likely_zones(&rights, Some(ZONE), name_of));
+    let forbidden =
+        forbidden.map(|forbidden| forbidden.with_likely_zones(&rights, Some(ZONE), name_of));
     let (is_refused, detail) = match (forbidden, &*users.rights) {
         (None, _) => (false, format!("The permissions of {user} allow the claim.")),
         (Some(no), "on") => (true, no.to_string()),
@@ -84,7 +85,7 @@ fn read_rights(users: &UsersBody, zones: &mut Vec<String>) -> Option<Rights> {
             if !zones.contains(&zone) {
                 zones.push(zone.clone());
             }
-            let index = zones.iter().position(|it| *it == zone)?;
+            let index = zones.iter().position(|known| *known == zone)?;
             let right = Right {
                 verb: Verb::named(&right.verb)?,
                 locks: parse_pattern(&right.locks).ok()?,

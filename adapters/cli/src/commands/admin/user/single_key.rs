@@ -36,8 +36,8 @@ pub(super) async fn extend(id: &str, ttl: Duration, service: &ServiceArgs) -> Re
     };
     let id = &id.to_ascii_lowercase();
     let mut keys = users.iter().flat_map(|user| &user.api_keys);
-    let key = keys.find(|key| key.id.as_ref().is_some_and(|it| it.starts_with(id)));
-    if let Some(key) = key.filter(|it| Duration::from_millis(it.remaining_ms) > ttl) {
+    let key = keys.find(|key| key.id.as_ref().is_some_and(|key_id| key_id.starts_with(id)));
+    if let Some(key) = key.filter(|key| Duration::from_millis(key.remaining_ms) > ttl) {
         return Err(Exit::refused(format!(
             "this would shorten the key, which has {} left: give a longer --ttl, or remove the key with `tenure user rm-key {}`",
             format_duration(key.remaining_ms),

@@ -68,7 +68,10 @@ pub(super) async fn add(args: &TrustArgs) -> Result<(), Exit> {
     };
     rule.check().map_err(Exit::usage)?;
     let form = rule_form(&rule);
-    let form = form.iter().map(|(name, it)| (&**name, &**it)).collect();
+    let form = form
+        .iter()
+        .map(|(name, value)| (&**name, &**value))
+        .collect();
     let added =
         send_config_change("POST", rules_route(&rule.user), form, None, &args.service).await?;
     print_line(format!(
@@ -97,7 +100,7 @@ pub(crate) fn rule_form(rule: &TrustRule) -> BTreeMap<String, String> {
 }
 
 pub(crate) fn rule_of_body(user: &str, body: &TrustRuleBody) -> Result<TrustRule, Exit> {
-    let claims = body.claims.iter().map(|it| ClaimCondition::parse(it));
+    let claims = body.claims.iter().map(|text| ClaimCondition::parse(text));
     Ok(TrustRule {
         user: user.into(),
         claims: claims.collect::<Result<_, _>>().map_err(Exit::refused)?,

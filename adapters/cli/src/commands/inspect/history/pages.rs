@@ -96,8 +96,8 @@ impl<'a> Pages<'a> {
             ("reserved", flag(args.includes_reserved())),
             ("user", args.user.clone()),
             ("holder", args.holder.clone()),
-            ("fence", args.fence.map(|it| it.to_string())),
-            ("item", args.item.map(|it| it.to_string())),
+            ("fence", args.fence.map(|fence| fence.to_string())),
+            ("item", args.item.map(|item| item.to_string())),
             ("stale", flag(args.freshness.stale)),
         ];
         let addresses = http::responsive_addresses(&args.service).await?;

@@ -107,7 +107,7 @@ pub(super) fn format_row_lock(name: &str) -> String {
     let pairs = pairs.map(|(name, value)| match value {
         PairValue::String(text) => format!("{name}={text}"),
         value => {
-            let pair = Key::from_pairs(&[(&name, value)]).map(|it| it.to_string());
+            let pair = Key::from_pairs(&[(&name, value)]).map(|key| key.to_string());
             pair.unwrap_or_default().trim_matches(['{', '}']).to_owned()
         }
     });

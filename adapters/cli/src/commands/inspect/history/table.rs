@@ -81,21 +81,21 @@ impl<Row> RowTable<Row> {
             .width_max
             .and_then(|width| fit_columns(&mut columns, width));
         let format_line = |cell: &dyn for<'c> Fn(&'c FilledColumn<Row>) -> &'c str| {
-            let cells = columns.iter().map(|it| match self.width_max {
-                Some(_) => pad_to_width(&cut_name(cell(it), it.width), it.width),
-                None => pad_to_width(cell(it), it.width),
+            let cells = columns.iter().map(|column| match self.width_max {
+                Some(_) => pad_to_width(&cut_name(cell(column), column.width), column.width),
+                None => pad_to_width(cell(column), column.width),
             });
             join_with(cells, GAP).trim_end().to_owned()
         };
-        let heading = Vec::from_iter(day.into_iter().chain([format_line(&|it| &it.head)]));
+        let heading = Vec::from_iter(day.into_iter().chain([format_line(&|column| &column.head)]));
         let is_new = self.heading.is_empty() || self.width_max.is_some() && heading != self.heading;
         let mut lines = if is_new { heading.clone() } else { Vec::new() };
         for index in 0..rows.len() {
-            lines.push(format_line(&|it| &it.cells[index]));
+            lines.push(format_line(&|column| &column.cells[index]));
             let reason = reasons
                 .as_ref()
-                .map(|it| &it.cells[index])
-                .filter(|it| !it.is_empty());
+                .map(|column| &column.cells[index])
+                .filter(|text| !text.is_empty());
             lines.extend(reason.map(|reason| format!("{GAP}↳ {reason}")));
         }
         self.heading = heading;
@@ -111,8 +111,9 @@ impl<Row> RowTable<Row> {
         let times = time_columns
             .flat_map(|time_of| rows.iter().filter_map(time_of))
             .filter_map(to_local_time);
-        let mut days =
-            BTreeSet::from_iter(times.map(|it| format!("{} {}", it.date(), format_zone(&it))));
+        let mut days = BTreeSet::from_iter(
+            times.map(|time| format!("{} {}", time.date(), format_zone(&time))),
+        );
         days.pop_first().filter(|_| days.is_empty())
     }
 }
@@ -152,7 +153,7 @@ impl<'a, Row> FilledColumn<'a, Row> {
                 .map(|row| escape_invisible(&cell(row)))
                 .collect(),
         };
-        let widest = cells.iter().map(|it| it.width()).max().unwrap_or(0);
+        let widest = cells.iter().map(|cell| cell.width()).max().unwrap_or(0);
         let width = match column.kind {
             ColumnKind::Reason(_) => widest,
             _ => widest.min(HOLDER_BYTES_MAX),
@@ -178,28 +179,28 @@ fn fit_columns<'a, Row>(
     width_max: usize,
 ) -> Option<FilledColumn<'a, Row>> {
     let excess = |columns: &[FilledColumn<Row>]| {
-        let width: usize = columns.iter().map(|it| it.width + GAP.len()).sum();
+        let width: usize = columns.iter().map(|column| column.width + GAP.len()).sum();
         width.saturating_sub(width_max + GAP.len())
     };
-    columns.retain(|it| !it.says_nothing());
+    columns.retain(|column| !column.says_nothing());
     let reason = columns
         .iter()
-        .position(|it| matches!(it.kind, ColumnKind::Reason(_)));
+        .position(|column| matches!(column.kind, ColumnKind::Reason(_)));
     let reasons = reason
         .filter(|_| excess(columns) > 0)
         .map(|index| columns.remove(index));
     while excess(columns) > 0
         && let Some(index) = columns
             .iter()
-            .rposition(|it| matches!(it.kind, ColumnKind::Optional(_)))
+            .rposition(|column| matches!(column.kind, ColumnKind::Optional(_)))
     {
         columns.remove(index);
     }
     for _ in 0..excess(columns) {
         let names = columns
             .iter_mut()
-            .filter(|it| matches!(it.kind, ColumnKind::Name(_)));
-        match names.max_by_key(|it| it.width) {
+            .filter(|column| matches!(column.kind, ColumnKind::Name(_)));
+        match names.max_by_key(|column| column.width) {
             Some(widest) if widest.width > NAME_WIDTH_MIN => widest.width -= 1,
             _ => break,
         }

@@ -39,9 +39,12 @@ impl ReasonFile {
     /// replaced it.
     pub(super) fn last_line(&self) -> Option<String> {
         // Opening a named pipe would block.
-        let metadata = fs::metadata(self.path()).ok().filter(|it| it.is_file())?;
+        let metadata = fs::metadata(self.path())
+            .ok()
+            .filter(|metadata| metadata.is_file())?;
         let start = metadata.len().saturating_sub(TAIL_BYTES);
-        let (mut file, mut tail) = (File::open(self.path()).ok()?, Vec::new());
+        let mut file = File::open(self.path()).ok()?;
+        let mut tail = Vec::new();
         file.seek(SeekFrom::Start(start)).ok()?;
         file.take(TAIL_BYTES).read_to_end(&mut tail).ok()?;
         let cut = if start > 0 { "…" } else { "" };

@@ -78,7 +78,7 @@ impl Target<'_> {
             } else if let Some(limit) = self
                 .state
                 .keys()
-                .find(|it| it.parent().as_ref() == Some(&item))
+                .find(|other| other.parent().as_ref() == Some(&item))
             {
                 &format!("has the {limit} in use: name that with --remove-limit")
             } else if self.cluster.is_in_use(&item) {
@@ -96,7 +96,7 @@ impl Target<'_> {
         let mut limits = BTreeMap::new();
         for item in self.cluster.state().keys().chain(self.file.state().keys()) {
             if let Item::Key { user, id } = item
-                && let Some(other) = keys.insert(id, user).filter(|it| *it != user)
+                && let Some(other) = keys.insert(id, user).filter(|other| *other != user)
             {
                 return Err(self.file.error(
                     item,
@@ -131,9 +131,9 @@ impl Target<'_> {
         }));
         for (item, rule) in rules
             .iter()
-            .filter(|it| !self.cluster.state().contains_key(it.0))
+            .filter(|entry| !self.cluster.state().contains_key(entry.0))
         {
-            for (other_item, other) in rules.iter().filter(|it| it.1.user == rule.user) {
+            for (other_item, other) in rules.iter().filter(|entry| entry.1.user == rule.user) {
                 if !self.file.state().contains_key(other_item) {
                     let id = self.cluster.trust_rule_id(other_item);
                     return Err(self.file.error(item, format!(
@@ -150,8 +150,8 @@ impl Target<'_> {
 
     fn check_caller(&self, caller: &str) -> Result<(), Exit> {
         // With a client certificate, any of the user's keys may be the one in use.
-        let own = credentials::api_key().map(|it| to_hex(&KeyHash::of(it).0));
-        let is_own_key = |item: &&Item| matches!(item, Item::Key { user, id } if user == caller && own.as_ref().is_none_or(|it| it == id));
+        let own = credentials::api_key().map(|key| to_hex(&KeyHash::of(key).0));
+        let is_own_key = |item: &&Item| matches!(item, Item::Key { user, id } if user == caller && own.as_ref().is_none_or(|own_id| own_id == id));
         let is_own_admin = |item: &&Item| match item {
             Item::Permission { user, text, .. } if text == Verb::Admin.name() => Rule {
                 user: user.clone(),
@@ -161,9 +161,9 @@ impl Target<'_> {
             _ => false,
         };
         let mut keys = self.cluster.state().keys().filter(is_own_key);
-        let lost = match keys.find(|it| !self.state.contains_key(it)) {
+        let lost = match keys.find(|key| !self.state.contains_key(key)) {
             Some(key) => key.to_string(),
-            None if self.state.keys().any(|it| is_own_admin(&it)) => return Ok(()),
+            None if self.state.keys().any(|item| is_own_admin(&item)) => return Ok(()),
             None => format!("permission 'admin' of {caller}"),
         };
         Err(Exit::config(format!(

@@ -75,7 +75,7 @@ fn check_api_key_expiry(user: &UserBody, key: &KeyBody) -> Option<Check> {
     let has_successor = user
         .api_keys
         .iter()
-        .any(|it| it.remaining_ms > key.remaining_ms && !it.ends_soon && !it.revoked);
+        .any(|other| other.remaining_ms > key.remaining_ms && !other.ends_soon && !other.revoked);
     let replace = match has_successor && key.idle_ms.is_some() {
         true => "give the newer key to those clients".to_owned(),
         false => format!(

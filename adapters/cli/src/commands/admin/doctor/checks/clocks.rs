@@ -23,7 +23,8 @@ fn check_clock_skew(found: &ClusterFindings) -> Option<Check> {
     let [(late_ms, late), .., (early_ms, early)] = clocks[..] else {
         return None;
     };
-    let (differ, took) = (early_ms - late_ms, to_millis(found.elapsed));
+    let differ = early_ms - late_ms;
+    let took = to_millis(found.elapsed);
     let apart = differ.saturating_sub(took);
     if apart <= CLOCKS_APART_MS {
         let summary = format!(
@@ -33,7 +34,8 @@ fn check_clock_skew(found: &ClusterFindings) -> Option<Check> {
         return Some(Check::good("clocks", summary));
     }
     // Of three clocks, the one that differs is wrong. Of two, either may be wrong.
-    let (middle, apart) = (clocks[clocks.len() / 2].0, format_duration(apart));
+    let middle = clocks[clocks.len() / 2].0;
+    let apart = format_duration(apart);
     let summary = if clocks.len() == 2 {
         format!("server {early} is {apart} ahead of server {late}")
     } else if early_ms - middle > middle - late_ms {

@@ -21,7 +21,10 @@ pub(super) fn run_checks(ClusterFindings { servers, .. }: &ClusterFindings) -> V
 fn check_disk(id: u64, status: &StatusBody) -> Option<Check> {
     let free_mb = status.disk.free_bytes >> 20;
     let sync_ms = recent_sync_ms(status);
-    let few_inodes = status.disk.free_inodes.filter(|it| *it < FREE_INODES_MIN);
+    let few_inodes = status
+        .disk
+        .free_inodes
+        .filter(|free| *free < FREE_INODES_MIN);
     let summary = |state: &str| format!("the disk of server {id} is {state}");
     let check = if let Some(inodes) = few_inodes {
         let summary = summary(&format!(

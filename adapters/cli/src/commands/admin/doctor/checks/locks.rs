@@ -18,7 +18,9 @@ fn check_stuck_lock(lock: &LockBody) -> Option<Check> {
     let holder = lock.holders.first()?;
     let is_endless = holder.remaining_ms.is_none() && holder.session.is_none();
     let is_stuck = is_endless && lock.waiting > 0 && holder.held_ms > STUCK_MS;
-    let (name, waiting, fence) = (&lock.lock, lock.waiting, holder.fence);
+    let name = &lock.lock;
+    let waiting = lock.waiting;
+    let fence = holder.fence;
     let holder_name = format_holder_body(holder);
     let since = format_duration(holder.held_ms);
     is_stuck.then(|| {

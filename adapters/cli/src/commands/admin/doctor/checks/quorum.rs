@@ -89,7 +89,12 @@ fn check_majority(found: &ClusterFindings) -> Check {
         some => some.to_string(),
     };
     let summary = format!("{up} of {all} voters answer, and {spare} more may fail");
-    if all == 2 && found.servers.up_servers().any(|(_, it)| it.voter_missing) {
+    if all == 2
+        && found
+            .servers
+            .up_servers()
+            .any(|(_, status)| status.voter_missing)
+    {
         return alerts::VOTER_MISSING
             .warning(summary)
             .with_cause("a voter was removed, and no server has taken its place")

@@ -143,7 +143,7 @@ fn check_program_versions(servers: &ClusterState) -> Option<Check> {
     } else if used > 0
         && servers
             .up_servers()
-            .any(|(_, it)| it.max_level.map(u64::from) == Some(used))
+            .any(|(_, status)| status.max_level.map(u64::from) == Some(used))
     {
         Check::good(
             GROUP,
@@ -282,7 +282,8 @@ impl ClusterFindings {
     /// Servers that have joined and wait for approval.
     pub(super) fn joining_servers(&self) -> impl Iterator<Item = u64> {
         let members = self.config.members.iter();
-        members.filter_map(|it| matches!(it.next, Some(NextBody::Ask(_))).then_some(it.id))
+        members
+            .filter_map(|member| matches!(member.next, Some(NextBody::Ask(_))).then_some(member.id))
     }
 
     /// Whether new locks are refused because too few servers hear each other.

@@ -17,7 +17,7 @@ pub(super) fn run_checks(found: &ClusterFindings) -> Vec<Check> {
         checks.extend(
             used.crowded_by
                 .iter()
-                .map(|it| check_metadata_room(&settings.name, it)),
+                .map(|prefix| check_metadata_room(&settings.name, prefix)),
         );
         let quota = &settings.quota;
         for (kind, used, max) in [

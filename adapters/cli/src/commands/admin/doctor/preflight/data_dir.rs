@@ -74,7 +74,8 @@ fn check_file_access(data: &Path) -> Option<Check> {
     let files = std::fs::read_dir(data).ok()?.flatten();
     let mut files = files.map(|file| file.path());
     let file = files.find(|file| access(file, Access::READ_OK | Access::WRITE_OK).is_err())?;
-    let (file, data) = (file.display(), shell_quote::quote(data.display()));
+    let file = file.display();
+    let data = shell_quote::quote(data.display());
     let summary = format!("{file} can't be read and written");
     let cause = "it belongs to another user; perhaps the server was once started as root";
     let fix = format!("run `chown -R USER {data}`, where USER is the user that runs the server");
