@@ -20,7 +20,6 @@ use crate::output::response_reader::{
 use crate::output::table::TablePrinter;
 use clap::Subcommand;
 use serde::de::IgnoredAny;
-use serde_json::Value;
 use std::time::Duration;
 use tenure_rt::clock;
 use tenure_server::bodies::{GroupBody, GroupsBody, InvitedBody, MoveBody};
@@ -221,9 +220,11 @@ async fn move_zones(
     wait_until_served(names.split(',').next().unwrap_or_default(), service).await;
     let names = terminal_safe_text(&names);
     let to = terminal_safe_text(to);
+    // The servers of the new group do not know how long the pause was.
+    let pause = last.pause_ms.map(|ms| format!(" in {ms} ms"));
     print::print_line(format!(
-        "Moved {names} to group {to} in {} ms",
-        Value::from(last.pause_ms)
+        "Moved {names} to group {to}{}",
+        pause.unwrap_or_default()
     ))?;
     eprintln!(
         "tenure: save a new backup of each group. To restore an older one without --join, the servers of all groups must be stopped for good"
