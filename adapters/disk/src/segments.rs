@@ -1,4 +1,4 @@
-//! The files of the log.
+//! The files of the log, which are called segments.
 //!
 //! Each is filled with zeros and synced before it is used. Extents that are only preallocated must
 //! be converted at their first write, which makes each sync write more.
@@ -23,11 +23,11 @@ pub(crate) const FOLDER: &str = "wal";
 /// each later sync of 4 KiB would write a whole folio (190 to 270 µs instead of 30).
 const PAGE: [u8; 4096] = [0; 4096];
 
-/// A segment is synced in steps while it is filled. The sync of a group goes to the same disk, so
-/// it waits for at most one step.
+/// A new segment is synced after each step of this many zeros. The log's own syncs go to the same disk, and
+/// so wait for at most one step.
 const URGENT_STEP: u64 = 1 << 20;
-/// A segment that is not urgent gets smaller steps with pauses, up to 32 MB a second. Most syncs of
-/// groups then wait for no step.
+/// A segment that is not urgent gets smaller steps with pauses, up to 32 MB a second. Most syncs of the log
+/// then do not wait at all.
 const PACED_STEP: u64 = 128 << 10;
 const PAUSE: Duration = Duration::from_millis(4);
 
@@ -99,8 +99,8 @@ impl Segments {
         Ok(named)
     }
 
-    /// Whether the system reports that this many bytes are free. Quotas and reserved blocks can
-    /// make the answer wrong either way: a no saves the attempt, and a yes promises nothing.
+    /// Whether the system reports that this many bytes are free, or cannot tell. Quotas and reserved blocks
+    /// can make the answer wrong either way, so it serves only to skip an attempt that would probably fail.
     pub(crate) fn has_free_space(&self, bytes: u64) -> bool {
         !free_bytes(&self.folder).is_ok_and(|free| free < bytes)
     }
@@ -184,7 +184,8 @@ impl Segments {
     ) -> Result<Mapping, DiskError> {
         let failed = |error| DiskError::io("read", &self.path(number))(error);
         let len = usize::try_from(len).map_err(|error| failed(io::Error::other(error)))?;
-        // Beside a reader that changes nothing, a server may start and write.
+        // A read-only user may not hold the directory's lock, so a server may start and write to the file.
+        // A mapping is sound only while its bytes do not change, so such a user gets a copy.
         let read = match self.files.is_read_only() {
             true => Mapping::read_copy(file, offset, len),
             false => Mapping::new(file, offset, len),
@@ -219,6 +220,7 @@ fn disable_read_ahead(file: &File, path: &Path) -> Result<(), DiskError> {
     advise_page_cache(file, path, Advice::Random)
 }
 
+/// Turns an I/O error of a full disk into [`DiskError::Full`], which names the segment and its size.
 fn map_full_error(path: &Path, bytes: u64, error: DiskError) -> DiskError {
     let path = path.to_owned();
     let is_full = error.is_full();

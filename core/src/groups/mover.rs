@@ -1,4 +1,8 @@
-//! The steps of a move that home and the source make (`config/groups/zone_move.rs`).
+//! Drives a move of zones between groups of servers. `config/groups/zone_move.rs` defines its stages.
+//!
+//! The *home* group plans the move and records its end. The *source* group pauses the zones and publishes
+//! an *offer*: a snapshot of them. The *founders*, the first servers of the *target* group, copy that
+//! snapshot. This file has the work of home and the source, and `founder.rs` that of the founders.
 
 use super::link::{Link, check_identities, probe_ports};
 use super::own_node::{busy, is_leader, read_config, try_change, unexpected, wait_for_change};
@@ -30,15 +34,16 @@ const TARGET_DELAY: Duration = Duration::from_millis(250);
 /// How long the client of a cancellation waits for the source.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// What this server of the source offers. The server that a founder asks makes the offer, so the founders
-/// can reach it.
+/// The offer of this server of the source. The server that a founder asks makes the offer, because founders
+/// are known to reach that server.
 #[derive(Debug, Default)]
 pub(super) struct OwnOffer {
     wanted: Option<OfferRequest>,
+    /// The offered snapshot of the paused zones, in chunks.
     extract: Option<(SnapshotId, Vec<Bytes>)>,
 }
 
-/// A founder has found no offer, or cannot get the `failed` one.
+/// A founder's request for an offer: there is none yet, or the founder cannot download the `failed` one.
 #[derive(Clone, Copy, Debug)]
 struct OfferRequest {
     failed: Option<SnapshotId>,
@@ -47,12 +52,13 @@ struct OfferRequest {
 impl OwnOffer {
     /// Asks for an offer, if `shared` has none or has the `failed` one.
     pub(super) fn request(&mut self, shared: &SharedConfig, failed: Option<SnapshotId>) {
-        if needs_offer(shared, failed).is_some() {
+        if move_needing_offer(shared, failed).is_some() {
             self.wanted = Some(OfferRequest { failed });
         }
     }
 
-    /// The next chunks of the offer `id`, if this server has it.
+    /// The chunks of the offer `id` from the index `first` on, until they reach `bytes_wanted`, and whether
+    /// they include the last one. `None` if this server does not have that offer.
     pub(super) fn chunks(
         &self,
         id: SnapshotId,
@@ -72,7 +78,9 @@ impl OwnOffer {
     }
 }
 
-fn needs_offer(shared: &SharedConfig, failed: Option<SnapshotId>) -> Option<ChangeId> {
+/// The paused move, if its offer is missing (`failed` is `None`) or is the `failed` one. An offer can be
+/// replaced only once all groups are upgraded.
+fn move_needing_offer(shared: &SharedConfig, failed: Option<SnapshotId>) -> Option<ChangeId> {
     let directory = shared.directory();
     let paused = directory.paused_move()?;
     let is_needed = paused.offer().map(|offer| offer.id) == failed;
@@ -97,9 +105,10 @@ pub(super) async fn run_at_source(node: &impl OwnNode) -> Superseded {
     }
 }
 
+/// Takes a snapshot of the paused zones, and records it as the move's offer.
 async fn make_offer(node: &impl OwnNode, failed: Option<SnapshotId>) -> Result<(), GroupError> {
     let (shared, _) = read_config(node).await?;
-    let Some(move_id) = needs_offer(&shared, failed) else {
+    let Some(move_id) = move_needing_offer(&shared, failed) else {
         return Ok(());
     };
     // Founders of earlier versions download a snapshot of all zones from the disk.
@@ -134,13 +143,14 @@ async fn make_offer(node: &impl OwnNode, failed: Option<SnapshotId>) -> Result<(
     record_step(node, move_id, &step).await
 }
 
-/// Makes a step of a move, unless the move is past it. The founders report at the same time.
+/// Records a step of a move in the configuration, unless the move is past it. It tries several times,
+/// because the founders report their steps concurrently, and their changes can conflict.
 pub(super) async fn record_step(
     node: &impl OwnNode,
     id: ChangeId,
     step: &MoveStep,
 ) -> Result<(), GroupError> {
-    let by = if *step == MoveStep::Cancel {
+    let author = if *step == MoveStep::Cancel {
         HOME_NAME
     } else {
         "a new server"
@@ -150,13 +160,13 @@ pub(super) async fn record_step(
         if !shared.directory().awaits_move_step(id, step) {
             return Ok(());
         }
-        try_change(node, &shared, by, GroupChange::Move(id, step.clone())).await?;
+        try_change(node, &shared, author, GroupChange::Move(id, step.clone())).await?;
     }
     Err(busy())
 }
 
 /// Checks that this server can forward clients to the founders of the group `target`, or to `only` one of
-/// them. A committed move cannot be taken back.
+/// them. This must be checked beforehand, because a committed move cannot be undone.
 pub async fn check_founders(
     network: &impl Network,
     shared: &SharedConfig,
@@ -206,14 +216,17 @@ pub(super) async fn run_at_home(node: &impl OwnNode) -> Superseded {
     }
 }
 
+/// The next change that home can record: the end of the move, the upgrade of all groups, or the beginning
+/// of the move once all running groups have its plan.
 async fn next_change_at_home(node: &impl OwnNode, shared: &SharedConfig) -> Option<GroupChange> {
     let directory = shared.directory();
     if let Some(running) = directory
         .running_move()
         .filter(|zone_move| zone_move.has_begun())
     {
-        let is_elsewhere = *running.stage() == MoveStage::Begun;
-        return is_elsewhere
+        // If home is the source, the move has a later stage here, and home ends it without asking.
+        let has_remote_source = *running.stage() == MoveStage::Begun;
+        return has_remote_source
             .then(|| fetch_move_end(node, shared, running))?
             .await;
     }
@@ -221,8 +234,8 @@ async fn next_change_at_home(node: &impl OwnNode, shared: &SharedConfig) -> Opti
         return Some(GroupChange::Upgrade);
     }
     let begin = shared.change_after_all_copies()?;
-    let lacking = copy_to_groups(node, CopyAudience::Running).await.ok()?;
-    lacking.is_empty().then_some(begin)
+    let groups_without_plan = copy_to_groups(node, CopyAudience::Running).await.ok()?;
+    groups_without_plan.is_empty().then_some(begin)
 }
 
 async fn are_all_upgraded(node: &impl OwnNode, shared: &SharedConfig) -> bool {
@@ -242,23 +255,25 @@ async fn are_all_upgraded(node: &impl OwnNode, shared: &SharedConfig) -> bool {
     })
 }
 
-/// Until home records the end of a move from another group, it forwards clients to the wrong group. If the
-/// source is lost after its commit, only the target knows of that.
+/// Asks the source, and then the target, whether the move has ended. Home must find out soon, since until
+/// then it forwards clients to the wrong group. The target is asked too, because only it knows of the
+/// commit if the source is lost afterwards.
 async fn fetch_move_end(
     node: &impl OwnNode,
     shared: &SharedConfig,
     running: &ZoneMove,
 ) -> Option<GroupChange> {
-    let sides = vec![
+    let requests = vec![
         fetch_status(node, shared, running.source()),
         fetch_status(node, shared, running.plan().target),
     ];
-    let found = first_success(sides, || node.sleep(TARGET_DELAY)).await;
+    let found = first_success(requests, || node.sleep(TARGET_DELAY)).await;
     let (_, (_, status)) = found.ok()?;
     shared.move_end_in(&status)
 }
 
-/// At home or the source: aborts the move `id`. Returns how it has ended, since it may have done so before.
+/// At home or the source: aborts the move `id`. Returns its outcome, which may be another one if the move
+/// had already ended.
 pub async fn cancel_move(node: &impl OwnNode, id: ChangeId) -> Result<MoveOutcome, GroupError> {
     let mut reason = String::from("no answer in time");
     let attempts = async {
@@ -290,7 +305,8 @@ pub async fn cancel_move(node: &impl OwnNode, id: ChangeId) -> Result<MoveOutcom
     })
 }
 
-/// Home refuses the next move until it knows the end of this one. At home itself the call fails at once.
+/// Waits until home has recorded the end of the move, because home refuses the next move until then. On a
+/// server of home, the request to home fails at once, so there is no wait.
 async fn wait_for_end_at_home(node: &impl OwnNode, id: ChangeId) {
     let link = Link::to_group(node, node.config().shared(), ServerGroupId::HOME);
     while let Ok((home, _)) = link.fetch_config().await
@@ -300,6 +316,7 @@ async fn wait_for_end_at_home(node: &impl OwnNode, id: ChangeId) {
     }
 }
 
+/// Cancels the move in this group's log, or asks the source to, if the move has begun in another group.
 async fn request_cancellation(
     node: &impl OwnNode,
     shared: &SharedConfig,

@@ -22,7 +22,7 @@ pub(super) struct TimeOfDayLog {
     logged: Option<LoggedTime>,
 }
 
-/// A notice of this server.
+/// A notice that this server wrote as the leader: at the agreed time `stamp`, its wall clock showed `time`.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct LoggedTime {
     ballot: Ballot,
@@ -42,7 +42,8 @@ impl Node {
             .map(|(at, time)| time.plus(self.now.since(at)))
     }
 
-    /// Before a flush of the replica: gives it a notice for its next entry, if one is due.
+    /// Call this before the replica is flushed. If a notice is due, gives it to the replica for its next
+    /// entry, and returns it for [`Self::settle_time_notice`].
     pub(super) fn offer_time_notice(&mut self) -> Option<LoggedTime> {
         let time = self.local_time_of_day()?;
         // The level of a new cluster is unknown until its first entry is applied.
@@ -51,28 +52,30 @@ impl Node {
             self.time_of_day.logged = None;
             return None;
         }
-        let now = LoggedTime {
+        let current = LoggedTime {
             ballot: self.replica.ballot(),
             stamp: self.replica.leader_time(self.now)?,
             time,
         };
-        let is_still_right = |last: LoggedTime| {
-            let expected = last.time.plus(now.stamp.since(last.stamp));
-            last.ballot == now.ballot && expected.distance_to(now.time) < DRIFT_MAX
+        let is_still_accurate = |last: LoggedTime| {
+            let expected = last.time.plus(current.stamp.since(last.stamp));
+            last.ballot == current.ballot && expected.distance_to(current.time) < DRIFT_MAX
         };
-        if self.time_of_day.logged.is_some_and(is_still_right) {
+        if self.time_of_day.logged.is_some_and(is_still_accurate) {
             return None;
         }
-        // After an upgrade, the history of static locks must not wait for a request.
-        if self.machine.has_grants() && self.machine.time_of_day(now.stamp).is_none() {
+        // After an upgrade, locks may be held while the log has no time of day yet, which the history needs
+        // for them. Static locks are never renewed, so write an entry now instead of waiting for a request.
+        if self.machine.has_grants() && self.machine.time_of_day(current.stamp).is_none() {
             self.replica.request_time_entry();
         }
-        let notice = log_codec::encode_time_notice(now.time);
+        let notice = log_codec::encode_time_notice(current.time);
         self.replica.replace_entry_note(Some(notice));
-        Some(now)
+        Some(current)
     }
 
-    /// After that flush: takes the notice back if no entry was written, because it is true only now.
+    /// Call this after the flush. Records the notice as logged if an entry has taken it. Otherwise
+    /// withdraws it, because its time would be out of date in a later entry.
     pub(super) fn settle_time_notice(&mut self, offered: LoggedTime) {
         if self.replica.replace_entry_note(None).is_none() {
             self.time_of_day.logged = Some(offered);

@@ -46,17 +46,19 @@ impl LocksParams {
     }
 }
 
+/// Claims the lock that the request's path names.
 pub(crate) async fn acquire(context: Context, fields: Box<SingleLockClaim>) -> HandlerResult {
     let mut claim = fields.0;
     let locks = claim.locks_with_limits(Some(context.lock_key()))?;
     acquire_lock_set(context, locks.into(), claim).await
 }
 
+/// Claims what the request's fields name: all of several locks, any of them, or limits.
 pub(crate) async fn acquire_many(context: Context, mut claim: Box<ClaimParams>) -> HandlerResult {
     any_of::check_search_fields(&claim)?;
     let locks = if claim.any.is_some() && claim.all.is_none() {
-        let client = claim.retry_identity(&context).await?;
-        Box::pin(any_of::find_candidate_locks(&context, &mut claim, client)).await?
+        let retry = claim.retry_identity(&context).await?;
+        Box::pin(any_of::find_candidate_locks(&context, &mut claim, retry)).await?
     } else {
         let key = claim.key_values.take();
         claim.locks_with_limits(key)?.into()
@@ -79,6 +81,8 @@ pub(crate) async fn acquire_lock_set(
     }
 }
 
+/// Validates a claim, sends it to the node, and waits for the answer. A client that was told to ask again
+/// resumes its earlier wait instead.
 async fn submit_claim(
     context: &Context,
     locks: any_of::Candidates,
@@ -118,7 +122,8 @@ async fn submit_claim(
         client: retry,
         timeout: waits.then(|| context.wait_timeout(acquire.wait_ms, &acquire.parts)),
         ask_again,
-        // Only the node checks a signature, so it must see each attempt that has one.
+        // A wait with a `content` can be resumed without the node. A signed claim must not be, because only
+        // the node checks signatures, so it must see each attempt.
         content: (waits && ask_again.is_some() && public_key.is_none())
             .then(|| ClaimContent::new(&acquire)),
         warnings,
@@ -142,19 +147,21 @@ pub(crate) async fn show(context: Context, fields: Box<Inspect>) -> HandlerResul
     Ok(add_header_if_stale(response, is_stale))
 }
 
-/// What the keys of all listed locks begin with.
+/// The bytes that all listed keys begin with, so that the list can skip other keys.
 fn key_prefix(path_prefix: Option<&str>, selector: Option<&Selector>) -> Bytes {
-    let of_tainted_prefixes = || Selector::parse(&format!("{PREFIX_NAME} = any")).ok();
+    let all_prefixes_selector = || Selector::parse(&format!("{PREFIX_NAME} = any")).ok();
     match path_prefix {
         Some(prefix) => encode_path_prefix(prefix),
-        // Their keys have only this pair, so the dashboard finds freezes without a visit to every lock.
-        None if selector.is_some() && selector == of_tainted_prefixes().as_ref() => {
+        // The dashboard uses this selector to find freezes, which are taints on path prefixes. The key of a
+        // prefix has `_prefix` as its only pair, so the list need not visit every lock.
+        None if selector.is_some() && selector == all_prefixes_selector().as_ref() => {
             PREFIX_NAME.into()
         }
         None => Bytes::new(),
     }
 }
 
+/// Converts the fields of a request into the query for one page of locks.
 pub(super) fn read_listing(context: &Context, fields: LocksParams) -> Result<Listing, Problem> {
     let mut listing = Listing {
         prefix: key_prefix(fields.prefix.as_deref(), fields.selector.as_ref()),

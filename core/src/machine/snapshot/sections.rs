@@ -1,4 +1,8 @@
 //! The sections of a snapshot, in order. Writing, reading and hashing all follow [`TABLES`].
+//!
+//! A table is written in *groups* of 64 slots. Each group begins with a *mask*, whose bit n is set if slot n
+//! has a record. A *sweep* visits the groups one at a time, and sees the records as they were when it began,
+//! even while entries are applied. `machine/snapshot.rs` describes the whole format.
 
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::validate::Restorable;
@@ -14,7 +18,7 @@ use crate::machine::work_queue::Item;
 use crate::machine::{Machine, len_to_u64};
 use alloc::vec::Vec;
 
-/// The tables, each with the first version of the content that has it.
+/// The tables, each with the first version of the snapshot format that has it.
 pub(super) const TABLES: &[TableSection] = &[
     TableSection::new::<HolderCounts>(10),
     TableSection::new::<Lock>(10),
@@ -38,14 +42,18 @@ pub(super) const TABLES: &[TableSection] = &[
 /// How one table is written and read.
 #[derive(Debug)]
 pub(super) struct TableSection {
+    /// The first version of the format that has this table.
     pub(super) since: u16,
     /// Starts a sweep, and returns the number of groups.
     pub(super) begin_sweep: fn(&mut Machine, SweepKind) -> usize,
     pub(super) end_sweep: fn(&mut Machine, SweepKind),
-    /// Writes the selected records of one group, without their mask. `None` at the end of the table.
+    /// Writes the records of the next group that belong to the selected zones, and returns their mask
+    /// instead of writing it. `None` at the end of the table.
     pub(super) extract_group: fn(&mut Machine, &mut Selection, &mut Vec<u8>) -> Option<u64>,
-    /// Writes one group and returns its number of records. `None` at the end of the table.
+    /// Writes the next group with its mask, and returns its number of records. `None` at the end of the
+    /// table.
     pub(super) write_group: fn(&mut Machine, &mut Vec<u8>) -> Option<usize>,
+    /// Writes the whole table at once, without groups: its length, and each record after its reference.
     pub(super) write_table: fn(&Machine, &mut StateWriter<'_>),
     /// Reads the record for a slot, checks it, and adds it.
     pub(super) read_record: fn(&mut Machine, &mut StateReader<'_>, usize) -> ReadResult<()>,
@@ -68,7 +76,7 @@ impl TableSection {
 fn write_record_group<T: Restorable>(machine: &mut Machine, out: &mut Vec<u8>) -> Option<usize> {
     let start = out.len();
     let mut to = StateWriter(out);
-    to.u64(0);
+    to.u64(0); // room for the mask, which is known only after the records are written
     let write = |_, record: &T| record.write_to(&mut to);
     let Some(used) = T::table_mut(machine).sweep_next_group(SweepKind::Snapshot, write) else {
         out.truncate(start);
@@ -120,7 +128,7 @@ fn read_record<T: Restorable>(
     Ok(())
 }
 
-/// A part of the content.
+/// A part of a snapshot.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Section {
     Globals,
@@ -133,7 +141,7 @@ pub(super) enum Section {
 }
 
 impl Section {
-    /// The next section in a content of this version.
+    /// The next section in a snapshot of this version. Skips the tables that the version does not have.
     pub(super) fn next(self, version: u16) -> Self {
         let tables = match self {
             Self::Globals => return Self::Zones,

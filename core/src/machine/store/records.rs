@@ -65,8 +65,9 @@ pub(in crate::machine) struct Grant {
     pub(in crate::machine) fence: Fence,
     pub(in crate::machine) since: ClusterTime,
     pub(in crate::machine) state: GrantState,
-    /// The holder's name, followed by that of the owner, and by [`Self::arrival`]. In one allocation, a grant
-    /// without the last two takes no room for them.
+    /// The holder's name, then the owner's name (`owner_len` bytes), then [`Self::arrival`] (8 bytes, if
+    /// `has_arrival`). They share one allocation, so that the last two take no room in a grant without
+    /// them.
     pub(in crate::machine) names: Box<[u8]>,
     pub(in crate::machine) owner_len: u8,
     pub(in crate::machine) has_arrival: bool,
@@ -76,7 +77,7 @@ pub(in crate::machine) struct Grant {
     pub(in crate::machine) holds: Option<Ref<Hold>>,
     /// The client's request key. It is kept as long as the grant lives.
     pub(in crate::machine) request: Option<Ref<KeyedRequest>>,
-    /// How often its session has entered it and not left it again. Zero means that it is not
+    /// How many times its session has acquired it without releasing it. Zero means that it is not
     /// re-entrant.
     pub(in crate::machine) entered: u16,
     /// How many milliseconds its locks stay unavailable if it is lost.
@@ -100,15 +101,17 @@ pub(in crate::machine) struct Hold {
 #[derive(Clone, Debug)]
 pub(in crate::machine) enum GrantState {
     Held(Expiry),
-    /// A static grant that its client can ask for again, with the answers that its client may have.
+    /// A held static grant that its client can ask for again. It tracks the answers that were sent, so that
+    /// it can be given an end if none of them reached a client.
     Answered(Box<GrantDelivery>),
     /// An operator revoked it (rule 16).
     Revoked(Box<Revocation>),
-    /// It was lost, or released before its minimum time, and has no holder. Until then it still excludes
-    /// the claims that it excluded before (rule 41).
+    /// It was lost, or released before its minimum time, and has no holder. Up to the time `until`, it
+    /// still excludes the claims that it excluded before (rule 41).
     Lost {
         until: ClusterTime,
-        /// Why, from the fifth level on. The grant's `since` is then the start of this state.
+        /// Why its locks are unavailable. Recorded from `Level::VERSION_0_4` on. If it is set, the grant's
+        /// `since` is the start of this state.
         closure: Option<ClosureKind>,
     },
 }
@@ -121,7 +124,7 @@ pub(in crate::machine) enum Expiry {
         session: Ref<Session>,
         links: RingLinks<Grant>,
     },
-    /// Usually without an end.
+    /// Needs no renewal. `until` is usually `ClusterTime::MAX`, which means no end.
     Static {
         until: ClusterTime,
     },
@@ -141,8 +144,8 @@ pub(in crate::machine) struct Lease {
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct GrantDelivery {
     pub(in crate::machine) expiry: Expiry,
-    /// The requests whose clients may have got the answer. The number 0 stands for all those of a
-    /// server that waited for the grant.
+    /// The requests whose clients may have received the answer. If the claim had to wait, each server that
+    /// waited for it has one id with `seq` 0, which stands for all of that server's requests.
     pub(in crate::machine) requests: Vec<CommandId>,
 }
 
@@ -152,15 +155,16 @@ pub(in crate::machine) struct Revocation {
     pub(in crate::machine) until: ClusterTime,
     /// The term of a lease or a session.
     pub(in crate::machine) expiry: Expiry,
-    /// Who set the end, from the fourth level on.
+    /// Who set the end. Recorded from `Level::VERSION_0_3` on.
     pub(in crate::machine) operator: Option<OperatorCause>,
 }
 
-/// An operator with a reason. The history names them when a grant ends, which may be entries later.
+/// The operator who ended a grant or session, and the reason given. It is stored because the history
+/// reports it when the grant ends, which may happen in a later log entry.
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct OperatorCause {
     pub(in crate::machine) cause: Cause,
-    /// Whether the name is that of the request's user.
+    /// Whether the operator's name is that of the user who authenticated the request.
     pub(in crate::machine) is_authenticated: bool,
 }
 
@@ -168,7 +172,8 @@ pub(in crate::machine) struct OperatorCause {
 #[derive(Clone, Debug)]
 pub(in crate::machine) struct SessionKill {
     pub(in crate::machine) operator: OperatorCause,
-    /// Before the fourth level, snapshots do not have it.
+    /// Whether this record is part of the agreed state, and so is written to snapshots. It is from
+    /// `Level::VERSION_0_3` on.
     pub(in crate::machine) is_agreed: bool,
 }
 
@@ -204,8 +209,8 @@ pub(in crate::machine) struct Ticket {
     /// When the wait ends, or the offer if the claim was offered its locks.
     pub(in crate::machine) deadline: ClusterTime,
     pub(in crate::machine) offered: bool,
-    /// Which servers have its clients, if it has no session or wants a static lock. `None` for
-    /// claims from before the log recorded this.
+    /// The servers to which its waiting clients are connected. Tracked only if the claim has no session or
+    /// wants a static lock. `None` for claims from before the log recorded this.
     pub(in crate::machine) presence: Option<Box<WaiterPresence>>,
     /// `None` for conversions and for claims from before the log kept tolerations. No taint stops these.
     pub(in crate::machine) taints: Option<Box<TicketTaints>>,
@@ -217,7 +222,8 @@ pub(in crate::machine) struct Ticket {
 pub(in crate::machine) enum TicketAction {
     /// A new grant.
     Acquire(GrantOptions),
-    /// Another share of what this grant holds. The grant stays unchanged until then.
+    /// A conversion: another mode or number of permits for the locks that this grant holds. The grant stays
+    /// unchanged while the ticket waits.
     Convert(Ref<Grant>),
 }
 
@@ -231,9 +237,9 @@ pub(in crate::machine) struct GrantOptions {
     pub(in crate::machine) reentrant: bool,
     pub(in crate::machine) delay_ms: u16,
     pub(in crate::machine) priority: u8,
-    /// Some of its locks are enough. After they were chosen, it no longer waits for the others.
+    /// Whether this is a claim for any of several locks. It is cleared once its locks are chosen.
     pub(in crate::machine) any: bool,
-    /// From level 5 on, how many locks a claim for any takes. It stays after they were chosen.
+    /// How many locks a claim for any takes, from `Level::VERSION_0_4` on. It stays after they are chosen.
     pub(in crate::machine) any_count: Option<u8>,
     /// The locks that an indirect claim named. Its queue entries are for those that the server found.
     pub(in crate::machine) requested: Option<Box<LockSet>>,
@@ -241,7 +247,7 @@ pub(in crate::machine) struct GrantOptions {
     pub(in crate::machine) value: Option<Box<[u8]>>,
     pub(in crate::machine) user: Option<Ref<User>>,
     pub(in crate::machine) pool: Option<Box<PoolTerms>>,
-    /// Set if the claim is detached.
+    /// Set if the claim is detached: a booking that waits without a client.
     pub(in crate::machine) booking: Option<BookingState>,
 }
 
@@ -298,6 +304,7 @@ pub(in crate::machine) struct Session {
     pub(in crate::machine) zone: ZoneId,
     pub(in crate::machine) ttl_ms: u32,
     pub(in crate::machine) deadline: ClusterTime,
+    /// The client has received the answers to all requests up to this number.
     pub(in crate::machine) done_through: RequestSeq,
     /// The stored answers by number, all above `done_through`.
     pub(in crate::machine) answers: Vec<NumberedOutcome>,
@@ -317,7 +324,7 @@ pub(in crate::machine) struct Session {
     /// Set when the session has ended and what it had is being removed.
     pub(in crate::machine) ending: Option<SessionEnding>,
     pub(in crate::machine) kill: Option<Box<SessionKill>>,
-    /// How many grants have joined it after they were made. This is no part of the agreed state.
+    /// How many existing grants were attached to it. This is not part of the agreed state.
     pub(in crate::machine) late_joins: u64,
     /// When it was opened or last kept alive. This is no part of the agreed state, and unknown after a
     /// snapshot was read.
@@ -359,9 +366,11 @@ pub(in crate::machine) struct KeyedRequest {
     pub(in crate::machine) outcome: RequestOutcome,
     /// When the record is removed; never while its grant or ticket lives.
     pub(in crate::machine) forget_at: ClusterTime,
-    /// Set if this is the last detached claim of its owner for its target.
+    /// The name by which a cancellation finds the booking. Set only on the owner's latest booking of a lock
+    /// or pool.
     pub(in crate::machine) booking: Option<Box<BookingName>>,
-    /// Its grant began after a detached wait, and no retry has got the token.
+    /// Whether its booking was granted while no client waited, and no retry has fetched the lock token
+    /// since.
     pub(in crate::machine) is_token_unissued: bool,
 }
 
@@ -410,8 +419,8 @@ pub(in crate::machine) enum DeferredTask {
     DeviceSweep(ZoneId),
 }
 
-/// The minimum for all ttls after a change of leader. What was valid when the new leader started
-/// stays valid at least until `until`. What had expired stays expired.
+/// The grace period after a change of leader. A lease or session that was valid when the new leader started
+/// stays valid at least until `until`. One that had expired stays expired.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub(in crate::machine) struct FailoverGrace {
     /// Deadlines up to this time had passed.
@@ -465,7 +474,7 @@ impl Expiry {
 }
 
 impl Grant {
-    /// The fields `names` and `owner_len`.
+    /// Builds the values of the fields `names` and `owner_len`.
     pub(in crate::machine) fn pack_names(holder: Box<[u8]>, owner: &[u8]) -> (Box<[u8]>, u8) {
         match u8::try_from(owner.len()) {
             Ok(0) => (holder, 0),
@@ -491,7 +500,7 @@ impl Grant {
         Some(ClusterTime::from_nanos(u64::from_le_bytes(*nanos)))
     }
 
-    /// For a grant that has none yet.
+    /// Records when its claim began to wait. The grant must not have an arrival time yet.
     pub(in crate::machine) fn set_arrival(&mut self, arrival: ClusterTime) {
         self.names = [&*self.names, &arrival.as_nanos().to_le_bytes()]
             .concat()
@@ -649,7 +658,7 @@ impl Ticket {
     /// The next ticket in the ring of its session.
     pub(in crate::machine) const fn next_in_session(&self) -> Option<Ref<Self>> {
         match &self.requester {
-            Requester::Session { links: beside, .. } => Some(beside.next),
+            Requester::Session { links, .. } => Some(links.next),
             Requester::Anonymous | Requester::Key(_) => None,
         }
     }

@@ -1,12 +1,14 @@
-//! Which signals the command gets, and how it gets each only once.
+//! Which signals the command gets, and how it gets each only once. `commands/lock.rs` describes the
+//! processes involved: the wrapper, the keeper and the supervisor.
 //!
 //! The command is in the wrapper's process group, so that Ctrl-C, Ctrl-Z, `fg` and a service manager
 //! reach it as they would without a wrapper. A signal that was sent to the wrapper alone must be
 //! forwarded, but not one that was sent to the group. The system does not tell the two cases apart.
 //! So the supervisor is in the group too: a signal that both received was sent to the group.
 //!
-//! The command of a worker has its own group, to which such a signal is forwarded. But a service
-//! manager signals that group too. Only then does the keeper, in its own session, get the signal.
+//! Under `tenure work`, the command has its own process group, so signals to the wrapper's group must be
+//! forwarded too. The exception is a service manager, which signals all processes itself. The keeper
+//! reveals that case: it runs in its own session, so it gets the signal only from a service manager.
 
 use crate::system::{HARMLESS_SIGNALS, ignored_signals, signal_from_number};
 use rustix::process::Signal;
@@ -20,8 +22,8 @@ use tenure_rt::signal::Signals;
 /// this time.
 pub(super) const DELIVERY_WINDOW: Duration = Duration::from_millis(10);
 
-/// How long a signal of the keeper waits for the same signal of the wrapper, which may be slow to
-/// report it.
+/// How long a signal that the keeper received is remembered. The wrapper may be slow to report the same
+/// one.
 const KEEPER_MATCH_WINDOW: Duration = Duration::from_secs(1);
 
 /// The signals that a process cannot catch, or that concern only the process that gets them.
@@ -47,6 +49,7 @@ pub(super) fn listen_for_forwarded() -> io::Result<Signals> {
 /// Starts to receive some signals. Those that this process ignores stay ignored, also for its children.
 pub(super) fn listen_unless_ignored(is_wanted: impl Fn(&Signal) -> bool) -> io::Result<Signals> {
     let ignored = ignored_signals();
+    // Bit n - 1 of the mask is set if signal n is ignored.
     let numbers = (1..=64).filter(|number| ignored >> (number - 1) & 1 == 0);
     let signals = numbers.filter_map(signal_from_number);
     let mut signals = Vec::from_iter(signals.filter(is_wanted));
@@ -75,18 +78,21 @@ pub(super) struct WrapperSignal {
 /// Matches the signals that the wrapper reports with those that the supervisor receives.
 #[derive(Default)]
 pub(super) struct SignalMatcher {
-    /// The wrapper's signals, each with the time until which the supervisor may receive it too.
+    /// The signals that the wrapper reported, each with the time until which the supervisor may get it too.
     reported: VecDeque<(i32, HostTime)>,
-    /// The supervisor's signals that are not matched.
+    /// The signals that the supervisor received, and that no report of the wrapper has matched yet.
     received: BTreeSet<i32>,
-    /// The keeper's signals that are not matched, each with the time until which it may be.
-    of_keeper: BTreeMap<i32, HostTime>,
+    /// The signals that the keeper received and that are not matched yet, each with the time when it
+    /// expires.
+    keeper_signals: BTreeMap<i32, HostTime>,
+    /// The number of the latest flush: a request that the wrapper report all its pending signals.
     last_flush: u64,
 }
 
 impl SignalMatcher {
-    /// Records a signal of the supervisor. Returns the number for a flush of the wrapper's reports:
-    /// no timer can tell when they are complete, since the wrapper may be suspended.
+    /// Records a signal that the supervisor received. Returns the number of a new flush, which the caller
+    /// sends to the wrapper. Only the wrapper's answer shows that it has reported all its signals: a timer
+    /// would not, since the wrapper may be suspended.
     pub(super) fn on_supervisor_signal(&mut self, signal: i32) -> u64 {
         self.received.insert(signal);
         self.last_flush += 1;
@@ -94,12 +100,13 @@ impl SignalMatcher {
     }
 
     pub(super) fn on_keeper_signal(&mut self, signal: i32, now: HostTime) {
-        self.of_keeper.insert(signal, now.plus(KEEPER_MATCH_WINDOW));
+        self.keeper_signals
+            .insert(signal, now.plus(KEEPER_MATCH_WINDOW));
     }
 
-    /// Records a signal of the wrapper. `timeout` signals first its child and then the whole group,
-    /// so two that come at once count as one. As in the kernel, SIGCONT discards a SIGTSTP that is
-    /// still on its way.
+    /// Records a signal that the wrapper reported. Two equal ones in quick succession count as one, because
+    /// the program `timeout` signals first its child and then the whole group. As in the kernel, SIGCONT
+    /// discards a pending SIGTSTP.
     pub(super) fn on_wrapper_signal(&mut self, signal: i32, now: HostTime) {
         if signal == Signal::CONT.as_raw() {
             let discarded = Signal::TSTP.as_raw();
@@ -111,14 +118,15 @@ impl SignalMatcher {
         }
     }
 
-    /// Removes and returns the signals that only the supervisor received. Each would make a later
-    /// signal count as sent to the group, and the command would never get that one.
-    pub(super) fn take_unmatched_signals(&mut self, number: u64) -> Vec<i32> {
-        if number != self.last_flush {
+    /// Call this when the wrapper has answered a flush. If it is the latest flush, removes and returns the
+    /// signals that only the supervisor received. If such a signal stayed, a later one to the wrapper alone
+    /// would match it, count as sent to the group, and never reach the command.
+    pub(super) fn take_unmatched_signals(&mut self, flush: u64) -> Vec<i32> {
+        if flush != self.last_flush {
             return Vec::new();
         }
-        let is_alone = |signal: &i32| self.reported.iter().all(|(known, _)| known != signal);
-        self.received.extract_if(.., is_alone).collect()
+        let is_unreported = |signal: &i32| self.reported.iter().all(|(known, _)| known != signal);
+        self.received.extract_if(.., is_unreported).collect()
     }
 
     /// Forgets the wrapper's reports of this signal, so that it is not forwarded.
@@ -141,7 +149,7 @@ impl SignalMatcher {
             signal,
             reached_group: self.received.remove(&signal),
             reached_keeper: self
-                .of_keeper
+                .keeper_signals
                 .remove(&signal)
                 .is_some_and(|until| at < until),
         })

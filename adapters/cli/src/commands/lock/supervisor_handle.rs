@@ -1,4 +1,5 @@
-//! The keeper's side of the supervisor.
+//! How the keeper, the process that holds the lock, starts and controls the supervisor, the process that
+//! runs the command. `commands/lock.rs` describes all four processes of `tenure lock`.
 
 use super::ipc_channel::Channel;
 use super::ipc_messages::{CommandResult, CommandStart, DeadlinePassed, FromKeeper, ToKeeper};
@@ -19,8 +20,8 @@ use tenure_rt::signal::Signals;
 use tenure_rt::sync::oneshot;
 use tenure_rt::{clock, select, spawn};
 
-/// How long the keeper waits at its end to reap the supervisor, which stays as long as a command
-/// that can't be killed.
+/// How long the keeper waits for the supervisor to exit. The wait needs a limit, because the supervisor
+/// keeps running as long as the command does, and a command may be impossible to kill.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The supervisor, as a child of the keeper.
@@ -28,7 +29,7 @@ pub(super) struct SupervisorHandle {
     pid: Pid,
     channel: Channel<FromKeeper, ToKeeper>,
     exited: oneshot::Receiver<WaitStatus>,
-    /// The signals of this process, which it only reports.
+    /// The signals that the keeper receives. It does not act on them, but reports them to the supervisor.
     signals: Signals,
 }
 
@@ -46,8 +47,8 @@ impl SupervisorHandle {
             .spawn()?;
         dup2_stdin(File::open("/dev/null")?)?;
         let pid = Pid::from_child(&child);
-        let (has_exited, exited) = oneshot::channel();
-        drop(spawn(reap_children(children, pid, has_exited)));
+        let (exit_sender, exited) = oneshot::channel();
+        drop(spawn(reap_children(children, pid, exit_sender)));
         Ok(Self {
             pid,
             channel: Channel::new(socket)?,
@@ -75,7 +76,8 @@ impl SupervisorHandle {
         kill_descendants(Some(self.pid)).await
     }
 
-    /// Waits until the lock is not needed any more.
+    /// Waits until the command has finished, so that the lock is not needed any more. Meanwhile it prints
+    /// the supervisor's notices and reports the keeper's signals.
     pub(super) async fn wait_until_finished(&mut self) -> Result<CommandResult, DeadlinePassed> {
         loop {
             select! { biased;
@@ -92,8 +94,8 @@ impl SupervisorHandle {
         Ok(CommandResult::Failed(None))
     }
 
-    /// Ends the supervisor and reaps it. Process 1 of a container may reap no orphans. Fails if the
-    /// supervisor exited with an error, which it has printed.
+    /// Ends the supervisor and reaps it, because process 1 of a container might not reap an orphan. Fails
+    /// if the supervisor exited with an error, which the supervisor has already printed.
     pub(super) async fn close(self) -> io::Result<()> {
         self.channel.close();
         match clock::timeout(EXIT_TIMEOUT, self.exited).await {
@@ -105,20 +107,22 @@ impl SupervisorHandle {
     }
 }
 
-/// Reaps all children. Continues the supervisor whenever it is suspended with the shell's job.
+/// Reaps all children, and sends the supervisor's exit status to `exit_sender`. The supervisor is suspended
+/// whenever the shell's job is, so this also resumes it with SIGCONT.
 async fn reap_children(
     mut children: ChildReaper,
     supervisor: Pid,
-    has_exited: oneshot::Sender<WaitStatus>,
+    exit_sender: oneshot::Sender<WaitStatus>,
 ) {
-    let mut has_exited = Some(has_exited);
+    let mut exit_sender = Some(exit_sender);
     while let Some((pid, event)) = children.next_event().await {
         match event {
             ChildEvent::Stopped(_) if pid == supervisor => {
                 send_signal(pid, Signal::CONT);
             }
             ChildEvent::Ended(status) if pid == supervisor => {
-                has_exited.take().map(|sender| sender.send(status)); // unless the keeper ends
+                // Sending fails only if the keeper is exiting and no longer waits for the status.
+                exit_sender.take().map(|sender| sender.send(status));
             }
             _ => {}
         }

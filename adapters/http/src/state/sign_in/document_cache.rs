@@ -1,21 +1,23 @@
-//! Keeps a document of an identity provider, so that clients cannot make this server flood it.
+//! Caches a document of an identity provider, such as its signing keys, so that clients cannot make this
+//! server flood the provider with requests.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tenure_core::base::time::HostTime;
 use tenure_rt::{clock, lock, spawn, sync};
 
-/// How long a document is used without asking. A key that the provider withdraws lasts that long.
+/// How long a document is used without a new fetch. A key that the provider withdraws is accepted that
+/// long.
 const FRESH_FOR: Duration = Duration::from_hours(1);
 /// How long it is used while the provider fails.
 const USABLE_FOR: Duration = Duration::from_hours(24);
 /// The pause after each fetch.
 const FETCH_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a caller does who needs a fetch during that pause.
+/// What happens if a caller needs a fetch during the pause after the last one.
 #[derive(Clone, Copy, Eq, PartialEq)]
 pub(super) enum DuringPause {
-    /// For callers whose number is bounded.
+    /// The caller waits until the pause ends. Use this only where the number of callers is bounded.
     Wait,
     Fail,
 }
@@ -23,7 +25,7 @@ pub(super) enum DuringPause {
 pub(super) struct DocumentCache<T> {
     /// The document, with the time at which it was requested.
     document: Arc<Mutex<Option<Fetched<T>>>>,
-    /// It is locked during a fetch.
+    /// The outcome of the last fetch. It stays locked during a fetch, so that only one runs at a time.
     last_attempt: Arc<sync::Mutex<Attempt>>,
 }
 
@@ -46,8 +48,9 @@ impl<T: Send + Sync + 'static> DocumentCache<T> {
         }
     }
 
-    /// Returns the document. It runs `fetch` first if that is old or not `is_sufficient`. Only the result of the
-    /// caller's own fetch may be insufficient.
+    /// Returns the cached document if it is fresh and passes `is_sufficient`. Otherwise runs `fetch`, and
+    /// returns the new document without that check. If the fetch fails or must pause, an older document
+    /// that passes the check is used for up to [`USABLE_FOR`].
     pub(super) async fn get(
         &self,
         during_pause: DuringPause,
@@ -58,33 +61,36 @@ impl<T: Send + Sync + 'static> DocumentCache<T> {
             .await
     }
 
+    /// Like [`Self::get`], for a call that began at `start`. Tests pass a made-up time.
     async fn get_at(
         &self,
-        now: HostTime,
+        start: HostTime,
         during_pause: DuringPause,
         is_sufficient: impl Fn(&T) -> bool,
         fetch: impl Future<Output = Result<T, String>> + Send + 'static,
     ) -> Result<Arc<T>, String> {
-        let arrived = clock::now();
-        let current_time = move || now.plus(clock::now().since(arrived));
+        let clock_at_start = clock::now();
+        let current_time = move || start.plus(clock::now().since(clock_at_start));
         let younger_than = |age| {
             lock(&self.document)
                 .as_ref()
-                .filter(|cached| now.since(cached.at) < age)
+                .filter(|cached| start.since(cached.at) < age)
                 .map(|cached| Arc::clone(&cached.value))
         };
-        let sufficient = |age| younger_than(age).filter(|document| is_sufficient(document));
-        if let Some(fresh) = sufficient(FRESH_FOR) {
+        let cached_if_sufficient =
+            |age| younger_than(age).filter(|document| is_sufficient(document));
+        if let Some(fresh) = cached_if_sufficient(FRESH_FOR) {
             return Ok(fresh);
         }
         let mut attempt = Arc::clone(&self.last_attempt).lock_owned().await;
-        let pause_end = attempt.ended_at.map_or(now, |at| at.plus(FETCH_INTERVAL));
-        if pause_end > now {
-            if let Some(usable) = sufficient(USABLE_FOR) {
+        let pause_end = attempt.ended_at.map_or(start, |at| at.plus(FETCH_INTERVAL));
+        if pause_end > start {
+            if let Some(usable) = cached_if_sufficient(USABLE_FOR) {
                 return Ok(usable);
             }
-            // Callers that have queued behind one fetch do not each wait for another.
-            if during_pause == DuringPause::Fail || attempt.ended_at > Some(now) {
+            // If a fetch ended after this call began, the caller has waited for that one, and does not wait
+            // for another.
+            if during_pause == DuringPause::Fail || attempt.ended_at > Some(start) {
                 let reason =
                     "the token names an unknown key, and its keys were fetched a moment ago";
                 return Err(attempt.error.clone().unwrap_or_else(|| reason.into()));
@@ -92,19 +98,19 @@ impl<T: Send + Sync + 'static> DocumentCache<T> {
             clock::sleep(pause_end.since(current_time())).await;
         }
         let document = Arc::clone(&self.document);
-        // In a task of its own, or a client could waste each attempt by hanging up.
+        // The fetch runs in its own task. Otherwise a client could cancel each fetch by disconnecting.
         let task = spawn(async move {
             let attempt = &mut *attempt;
             let fetched = fetch.await.map(Arc::new);
             if let Ok(value) = fetched.clone() {
-                *lock(&document) = Some(Fetched { value, at: now });
+                *lock(&document) = Some(Fetched { value, at: start });
             }
             attempt.error = fetched.as_ref().err().cloned();
             attempt.ended_at = Some(current_time());
             fetched
         });
         let fetched = task.await.map_err(|error| error.to_string())?;
-        fetched.or_else(|error| sufficient(USABLE_FOR).ok_or(error))
+        fetched.or_else(|error| cached_if_sufficient(USABLE_FOR).ok_or(error))
     }
 }
 

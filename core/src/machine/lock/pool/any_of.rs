@@ -50,9 +50,10 @@ impl Ticket {
 }
 
 impl Machine {
-    /// A claim for any of several locks, without those whose taints it does not tolerate, those that
-    /// its owner holds, and those for which its user has too many locks. If no choice is left, it becomes
-    /// a normal claim, which can be part of a deadlock. Other claims are returned unchanged.
+    /// Removes the locks that a claim for any cannot get: those whose taints it does not tolerate, those
+    /// that its owner holds, and those for which its user has too many locks. Refuses the claim if too few
+    /// remain. If it needs all that remain, it becomes a normal claim, which can be part of a deadlock.
+    /// Other claims are returned unchanged.
     pub(in crate::machine) fn narrow_any_of_claim<'a>(
         &self,
         zone: ZoneId,
@@ -64,6 +65,7 @@ impl Machine {
         };
         let allowance = self.user_allowance(zone, user);
         let wanted = acquire.wanted_count();
+        // From this level on, a claim can ask for more than one of its locks.
         let has_counts = self.level >= Level::VERSION_0_4;
         let check = |parts: &LockSet| {
             self.check_taints(zone, parts, &acquire.tolerates)?;
@@ -75,6 +77,8 @@ impl Machine {
                 .map_or(Ok(()), |of| of.check_lock_quota(parts, wanted))
         };
         let mut choice = acquire.clone();
+        // If some lock fails the check, keep the locks that pass it (the open ones). If too few do, a claim
+        // for a pool reports the user's quota in preference to other refusals, as the likelier cause.
         if let Err(refusal) = check(&acquire.parts) {
             let one = |part: &Part| LockSet::one(part.key.clone(), part.mode);
             let is_open = |part: &&Part| check(&one(part)).is_ok();
@@ -108,7 +112,9 @@ impl Machine {
         Ok(Cow::Owned(choice))
     }
 
-    /// The first locks that a claim for any can get at once, in its own order.
+    /// The locks that a new claim for any can get at once, if enough are free. The search begins at the
+    /// lock that the client chose, and wraps around. `found` has the record of each named lock, if it
+    /// exists.
     pub(in crate::machine) fn first_free_locks(
         &self,
         zone: ZoneId,
@@ -119,8 +125,8 @@ impl Machine {
         let from = usize::from(acquire.any?);
         let count = found.len();
         let parts: Vec<(&Part, &Option<Ref<Lock>>)> = acquire.parts.iter().zip(found).collect();
-        let round = parts.iter().cycle().skip(from % count).take(count);
-        let free = round.filter(|(part, lock)| {
+        let rotated = parts.iter().cycle().skip(from % count).take(count);
+        let free = rotated.filter(|(part, lock)| {
             self.can_take_found_lock(zone, queue_key, part, **lock)
                 && acquire
                     .pool
@@ -135,7 +141,7 @@ impl Machine {
     }
 
     /// The locks that a waiting claim for any would get, if enough are free. If a grant is `transferred`
-    /// to it, they begin with the locks of that grant, and there must be one.
+    /// to it, the locks that it can take over from that grant come first, and there must be at least one.
     pub(in crate::machine) fn choose_locks(
         &self,
         ticket: &Ticket,
@@ -143,30 +149,30 @@ impl Machine {
     ) -> Option<PerLock<Ref<Lock>>> {
         let held_mode =
             |claimed: &ClaimedLock| self.grants.packed_mode_of(transferred?, claimed.lock);
-        let is_passed = |claimed: &ClaimedLock| {
+        let can_take_over = |claimed: &ClaimedLock| {
             let old = held_mode(claimed);
             old.is_some()
                 && self.can_lock_admit_mode(self.locks.at(claimed.lock), claimed.packed_mode, old)
         };
-        let passed = transferred
+        let taken_over = transferred
             .into_iter()
             .flat_map(|_| self.claimed_locks(ticket));
-        let mut passed = passed.filter(is_passed).peekable();
+        let mut taken_over = taken_over.filter(can_take_over).peekable();
         if transferred.is_some() {
-            passed.peek()?;
+            taken_over.peek()?;
         }
         let queue_key = ticket.queue_key();
         let is_free = |claimed: &ClaimedLock| {
-            !is_passed(claimed) && self.can_take_lock_now(queue_key, *claimed)
+            !can_take_over(claimed) && self.can_take_lock_now(queue_key, *claimed)
         };
         let first = ticket
             .pool_terms()
             .map_or(0, |terms| usize::from(terms.first_choice));
-        let round = self
+        let rotated = self
             .claimed_locks(ticket)
             .skip(first)
             .chain(self.claimed_locks(ticket).take(first));
-        let usable = passed.chain(round.filter(is_free));
+        let usable = taken_over.chain(rotated.filter(is_free));
         let chosen = PerLock::from_iter(
             usable
                 .take(ticket.wanted_count())
@@ -189,6 +195,7 @@ impl Machine {
         let Some(chosen) = self.choose_locks(ticket, transferred) else {
             panic!("a claim for any is served when enough of its locks are free");
         };
+        // Remember the other locks, so that the claim can rejoin their queues if its offer is not answered.
         let others = ticket.presence.is_some().then(|| {
             let others = self
                 .claimed_locks(ticket)
@@ -200,8 +207,8 @@ impl Machine {
         self.leave_queues(at, |other| !chosen.contains(&other));
         self.tickets
             .update(at, |ticket| ticket.set_any_of_claim(false));
-        if let Some(callers) = self.tickets.presence_mut(at) {
-            callers.other_locks = others.unwrap_or_default();
+        if let Some(presence) = self.tickets.presence_mut(at) {
+            presence.other_locks = others.unwrap_or_default();
         }
     }
 
@@ -234,8 +241,8 @@ impl Machine {
     /// Returns a claim for any to the queues of its other locks, because the offer of one was not
     /// answered. The caller must then call [`Self::serve_marked_locks`].
     pub(in crate::machine) fn rejoin_other_queues(&mut self, at: Ref<Ticket>) {
-        let callers = self.tickets.presence_mut(at).as_mut();
-        let others = callers.map_or_else(Vec::new, |callers| take(&mut callers.other_locks));
+        let presence = self.tickets.presence_mut(at).as_mut();
+        let others = presence.map_or_else(Vec::new, |presence| take(&mut presence.other_locks));
         let taints = self.tickets.at(at).taints.as_ref();
         let has_skipped = taints.is_some_and(|taints| !taints.skipped_locks.is_empty());
         let is_for_pool = self.tickets.at(at).pool_class().is_some();
@@ -245,12 +252,14 @@ impl Machine {
         }
     }
 
-    /// Adds a claim for any to the queues of more locks, and returns whether there was one. It drops locks
-    /// that are shared in another way by then, and those for which the zone has no room.
+    /// Adds a claim for any to the queues of more locks, and returns whether it joined any. It skips locks
+    /// that are now used with an incompatible kind of sharing (permits), and those for which the zone has
+    /// no room.
     pub(in crate::machine) fn join_queues(&mut self, at: Ref<Ticket>, parts: Vec<Part>) -> bool {
         self.join_queues_while(at, parts, Self::has_room_for_entry)
     }
 
+    /// Like [`Self::join_queues`], but `has_room` decides whether there is room for each queue entry.
     pub(in crate::machine) fn join_queues_while(
         &mut self,
         at: Ref<Ticket>,
@@ -263,8 +272,9 @@ impl Machine {
         let mut joined = Vec::new();
         for part in parts {
             let found = self.locks.find(zone, part.key.as_bytes());
-            let is_open = found.is_none_or(|lock| self.check_sharing_kind(lock, part.mode).is_ok());
-            if is_open && has_room(self, self.tickets.at(at)) {
+            let is_compatible =
+                found.is_none_or(|lock| self.check_sharing_kind(lock, part.mode).is_ok());
+            if is_compatible && has_room(self, self.tickets.at(at)) {
                 let lock = self.ensure_lock_record(zone, found, &part);
                 entries.push(self.add_queue_entry(at, ClaimedLock::new(lock, part.mode), None));
                 joined.push(lock);

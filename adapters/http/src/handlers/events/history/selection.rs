@@ -76,8 +76,9 @@ pub(super) struct Selection {
     pub(super) queue: Option<Key>,
     /// The period of the selected limit, if it is a rate.
     pub(super) rate_period: Option<Duration>,
-    /// Without an end it has the newest events, even if the leader's clock is ahead. At `now` it begins
-    /// there too, so that it has the live claims, whatever the clocks say.
+    /// The selected times. A period without an end lasts until `TimeOfDay::MAX`, so that it includes the
+    /// newest events even if the leader's clock is ahead. For `at=now` it also begins at `TimeOfDay::MAX`,
+    /// so that it selects the live claims, whatever the clocks say.
     pub(super) period: Period,
     pub(super) time_zone: Option<TimeZone>,
     pub(super) is_stale: bool,
@@ -106,7 +107,8 @@ impl SelectionFields {
             || self.labels.is_some()
     }
 
-    /// Ages count from `now`.
+    /// Validates the fields, and looks up the limit and the labels that they name. Relative times count
+    /// back from `now`.
     pub(super) async fn resolve(
         mut self,
         context: &Context,
@@ -153,26 +155,26 @@ impl SelectionFields {
             .is_some_and(|key| key.kind() == KeyKind::Counter);
         let detail = "the counter of a limit has no history: select the claims by their pairs, such as repo=\"web\"";
         reject_field_if(is_counter, "lock", detail)?;
-        // Released programs expect no claims of limits and work queues, but they use none of these filters.
+        // Claims of limits and work queues are hidden by default, because released clients do not expect
+        // them. Those clients never filter by holder, fencing token or item, so these filters include them
+        // by default.
         let ClaimFilter {
             holder,
             fence,
             item,
             ..
         } = &self.claims;
-        let finds_all = holder.is_some() || fence.is_some() || item.is_some();
-        let reserved = is_of_limit
-            .then_some(true)
-            .or(self.reserved)
-            .or(Some(finds_all));
+        let has_claim_filter = holder.is_some() || fence.is_some() || item.is_some();
+        let includes_reserved = is_of_limit || self.reserved.unwrap_or(has_claim_filter);
         parse_lock_scope(
             self.lock.clone(),
             self.prefix.as_deref(),
             self.selector.as_ref(),
-            reserved,
+            Some(includes_reserved),
         )
     }
 
+    /// The period that `at`, or `from` and `to`, select. `to=now` counts as no end.
     fn period(&self, now: TimeOfDay) -> Result<Period, Problem> {
         let reader = TimeReader::new(to_timestamp(now), self.time_zone.clone());
         if let Some(at) = &self.at {
@@ -209,7 +211,7 @@ fn read_time(
     text: &str,
     read: impl Fn(&str) -> Result<TypedTime, String>,
 ) -> Result<TypedTime, Problem> {
-    // In an address, a `+` that was not escaped arrives as a space.
+    // In a URL, an unescaped `+` before an offset arrives as a space. So try that reading too.
     let with_plus = text
         .rsplit_once(' ')
         .map(|(time, offset)| format!("{time}+{offset}"));
@@ -217,6 +219,7 @@ fn read_time(
     time.map_err(|error| Problem::bad_value(field, error))
 }
 
+/// The period that a typed time stands for: a whole day for a date, or one instant for a relative time.
 fn covered_period(time: TypedTime, now: TimeOfDay) -> Period {
     let to_time_of_day =
         |time: Timestamp| TimeOfDay::from_millis(time.as_millisecond().try_into().unwrap_or(0));
