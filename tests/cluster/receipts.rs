@@ -19,7 +19,7 @@ fn program_of(page: &str) -> TempDir {
 
 /// Checks a receipt without the service.
 fn check(receipt: &str, keys: &str) -> Output {
-    let folder = program_of(&read_page("use/fencing.md"));
+    let folder = program_of(&read_page("use/signatures.md"));
     let file = folder.path().join("program.mjs");
     let mut node = Command::new("node")
         .args([file.as_os_str(), receipt.as_ref()])

@@ -165,7 +165,7 @@ impl LockRequest {
         self
     }
 
-    /// Requests the lock in this mode. The default is exclusive. `docs/use/locks.md` shows which modes
+    /// Requests the lock in this mode. The default is exclusive. `docs/use/advanced-locks.md` shows which modes
     /// are compatible.
     pub const fn mode(mut self, mode: Mode) -> Self {
         self.mode = mode;

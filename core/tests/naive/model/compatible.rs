@@ -1,4 +1,4 @@
-//! The table of compatible modes from docs/use/locks.md.
+//! The table of compatible modes from docs/use/advanced-locks.md.
 
 use tenure_core::protocol::command::Mode;
 
