@@ -63,9 +63,8 @@ fn the_groups_and_the_history_of_each_release_are_read() {
                 ["history", "--reserved"] => {
                     // The command line adds this field where a server leaves it out.
                     for event in rows.as_array_mut().expect("they are a list") {
-                        if event["lock_delay_ms"] == 0 {
-                            event["lock_delay_ms"].take();
-                        }
+                        let fields = event.as_object_mut().expect("it has fields");
+                        fields.retain(|name, value| name != "lock_delay_ms" || *value != 0);
                     }
                     assert_is_read::<Vec<PastEventBody>>(rows);
                 }

@@ -90,7 +90,7 @@ impl LogReplay {
                 .on_lease_set(grant.zone, grant.fence, ms, errors);
         }
         self.past.on_replaced(old, grant.fence);
-        beliefs.on_upgraded(grant.zone, grant.fence, grant.fence);
+        beliefs.on_upgraded(grant.zone, old, grant.fence);
         beliefs.on_granted(errors.now, grant, errors);
     }
 

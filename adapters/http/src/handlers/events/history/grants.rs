@@ -55,7 +55,7 @@ documents! {
         held_ms?: Option<u64> = end.map(|end| millis(end.time.since(grant.began))),
         /// The event that ended it: `released`, `replaced`, `expired`, `forced` or `killed`.
         end?: Option<Cow<'static, str>> = end.map(|end| end.event.name()).map(Cow::from),
-        /// How end ended: like `end`, or `transferred`, `adopted`, `revoked`, `done`, `failed` or `used`.
+        /// How it ended: like `end`, or `transferred`, `adopted`, `revoked`, `done`, `failed` or `used`.
         outcome?: Option<Cow<'static, str>> = end.map(|end| end.outcome.name()).map(Cow::from),
         by?: Option<Cow<'a, str>> = end.and_then(ClaimEnd::by).map(Cow::from),
         reason?: Option<Cow<'a, str>> = end.and_then(ClaimEnd::reason).map(Cow::from),
