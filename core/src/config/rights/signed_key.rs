@@ -52,9 +52,9 @@ pub(super) fn hash_name(name: &str) -> NameHash {
     first_bytes(&Sha256::digest(name))
 }
 
-fn frame_hash(config_version: &str, authority: &str) -> [u8; 3] {
+fn frame_hash(mark: &str, authority: &str) -> [u8; 3] {
     first_bytes(
-        &Sha256::new_with_prefix(config_version)
+        &Sha256::new_with_prefix(mark)
             .chain_update(authority)
             .finalize(),
     )
@@ -139,13 +139,13 @@ impl SignedKey {
     /// Takes a key apart, without checking its signature. `None` for a stored key or a damaged one.
     pub fn parse(text: &str) -> Option<Self> {
         let (secret, authority) = text.strip_prefix("tnr_")?.split_once('_')?;
-        let (config_version, digits) = secret.split_at_checked(MARK_DIGITS)?;
+        let (mark, digits) = secret.split_at_checked(MARK_DIGITS)?;
         let (proof, name) = digits.split_at_checked(2 * size_of::<SignedProof>())?;
         let proof = SignedProof::from_hex(proof)?;
         let name = String::from_utf8(from_hex(name)?).ok()?;
         let is_intact = !digits.contains(|character: char| character.is_ascii_uppercase())
             && proof.is_for(&name)
-            && proof.frame_hash == frame_hash(config_version, authority);
+            && proof.frame_hash == frame_hash(mark, authority);
         is_intact.then(|| Self {
             proof,
             name: name.into(),
@@ -207,20 +207,20 @@ impl KeySigner {
         tls_mark: Option<&str>,
         authority: &str,
     ) -> String {
-        let config_version = tls_mark.unwrap_or("00000000");
+        let mark = tls_mark.unwrap_or("00000000");
         let seconds = now.plus(Duration::from_millis(rule.key_ttl_ms)).as_millis() / 1000;
         let mut proof = SignedProof {
             rule: rule.id,
             expiry: u32::try_from(seconds).unwrap_or_default().to_be_bytes(),
             name_hash: hash_name(name),
-            frame_hash: frame_hash(config_version, authority),
+            frame_hash: frame_hash(mark, authority),
             signature: [0; 16],
         };
         let key = self.keys.first().expect("a cluster has a token key");
         let sign_out = rights.sign_out_covering(rule, &proof.name_hash, proof.expires());
         proof.signature = first_bytes(&proof.mac(key, sign_out).finalize().into_bytes());
         format!(
-            "tnr_{config_version}{}{}_{authority}",
+            "tnr_{mark}{}{}_{authority}",
             proof.to_hex(),
             to_hex(name.as_bytes())
         )

@@ -1,4 +1,4 @@
-//! Reads the rows of the table, and makes the part that a user of `schema!` requests for.
+//! Reads the rows of the table, and makes the part that a user of `schema!` asks for.
 //!
 //! Names in the table mean what they mean where a part is used. So this module depends on none of them.
 
