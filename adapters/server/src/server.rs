@@ -1,6 +1,6 @@
 //! A running server, which connects all parts.
 
-use crate::console::stderr_writer;
+use crate::console::line_queue;
 use crate::data_dir::key_usage_file::KeyUsageFile;
 use crate::data_dir::wal_adapter::FileLog;
 use crate::data_dir::{disk_usage, history, last_backup_file, members_file, open, peers_file};
@@ -390,7 +390,7 @@ async fn check_with_other_servers(
 /// The metrics for Prometheus, including those that the host measures.
 fn build_metrics(sender: &NodeSender, certs: &OperatorCerts) -> (Registry, Metrics) {
     let registry = Registry::new();
-    register(&registry, Ok(stderr_writer::LEFT_OUT.clone()));
+    register(&registry, Ok(line_queue::LEFT_OUT.clone()));
     register(&registry, Ok(notify::POSTED.clone()));
     cert_folder::register_expiry_metric(&registry, certs.clone());
     sender.refused_connections_metric().register(&registry);

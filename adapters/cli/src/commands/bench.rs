@@ -51,7 +51,7 @@ use tenure_rt::signal::Signals;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{JoinHandle, block_on, clock, run_blocking, select, spawn};
 use tenure_server::console::progress::show_elapsed;
-use tenure_server::console::stderr_writer;
+use tenure_server::console::{stderr_writer, stdout_writer};
 
 /// How the clients of a run reach the servers.
 struct Target {
@@ -261,7 +261,7 @@ async fn measure_and_print(bench: &BenchArgs) -> Result<(), Exit> {
     };
     let print = move || {
         stderr_writer::stop_queueing();
-        crate::commands::serve::print_unbuffered(&text);
+        stdout_writer::print_and_wait(text.as_bytes());
     };
     Ok(run_blocking(print).await?)
 }

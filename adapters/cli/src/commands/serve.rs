@@ -8,7 +8,6 @@ use crate::output::server_log;
 use crate::output::text::join_with;
 use crate::system;
 use rustix::time::{ClockId, clock_gettime};
-use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -19,7 +18,7 @@ use tenure_core::wire::peer::HelloRefusal;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::{Notify, watch};
 use tenure_rt::{blocking_calls, clock, lock, select, spawn};
-use tenure_server::console::{shell_quote, stderr_writer};
+use tenure_server::console::{shell_quote, stderr_writer, stdout_writer};
 use tenure_server::notify::{Notifier, Reporter};
 use tenure_server::settings::resolve_path;
 use tenure_server::{
@@ -41,6 +40,7 @@ pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
         system::set_process_name("tenure");
     }
     let ended = run_with_restarts(serve);
+    stdout_writer::flush();
     stderr_writer::flush();
     ended
 }
@@ -284,8 +284,8 @@ async fn run_server_once(
     };
     server_log::set_server_id(server.id()); // a server that has just joined knows its number now
     match banner {
-        Some(banner) if serve.dev || server.has_tls() => print_unbuffered(&banner),
-        Some(_) => print_unbuffered(&no_tls_warning()),
+        Some(banner) if serve.dev || server.has_tls() => stdout_writer::print(&banner),
+        Some(_) => stdout_writer::print(&no_tls_warning()),
         None => {}
     }
     let sender = server.node_sender();
@@ -337,7 +337,7 @@ impl ParentProcess {
             for line in std::io::stdin().lines().map_while(Result::ok) {
                 let counting = lock(&shared.counters).clone();
                 if let Some(counting) = counting.filter(|_| line == "counters") {
-                    print_unbuffered(&format_counters(&counting));
+                    stdout_writer::print(&format_counters(&counting));
                 }
             }
             shared.gone.notify_one();
@@ -441,7 +441,7 @@ async fn report_leader_to_parent(mut status: watch::Receiver<Status>) {
             (None, Some(leader)) => format!("follows {leader}"),
             (None, None) => "looks".to_owned(),
         };
-        print_unbuffered(&format!("{line}\n"));
+        stdout_writer::print(&format!("{line}\n"));
         if status.changed().await.is_err() {
             return;
         }
@@ -501,16 +501,4 @@ pub(crate) fn endpoints_line(native: &[&String]) -> String {
 pub(crate) fn curl_example_line(http: &str) -> String {
     let address = format!("http://{http}/v1/locks/deploy/prod?holder=alice&ttl=60s");
     format!("Take a lock:  curl -X POST '{address}'\n")
-}
-
-/// Prints without buffering. The server keeps running if the reader is gone.
-pub(crate) fn print_unbuffered(text: &str) {
-    let mut out = std::io::stdout().lock();
-    if out.is_terminal() {
-        stderr_writer::erase_progress_and_flush(); // or the text would continue a line of progress
-    }
-    let written = out.write_all(text.as_bytes()).and_then(|()| out.flush());
-    if written.is_err() {
-        tracing::debug!("standard output is closed");
-    }
 }

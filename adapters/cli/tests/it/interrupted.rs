@@ -3,11 +3,8 @@
 use crate::commands::{Service, is_alive, read, start_locked, wait_until};
 use crate::limits::words;
 use crate::process_tree::is_suspended;
-use crate::runner::{signal, tenure};
+use crate::runner::{BlockedOutput, signal, tenure};
 use crate::terminal::Terminal;
-use std::io::Write as _;
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
 use std::os::unix::process::ExitStatusExt as _;
 use tenure_tests::process::find_descendant;
 
@@ -34,16 +31,15 @@ fn an_interrupted_acquire_returns_the_lock_that_it_was_just_granted() {
 #[test]
 fn an_acquire_whose_output_blocks_returns_its_lock_at_a_signal() {
     let service = Service::start();
-    let (_unread, mut full) = UnixStream::pair().expect("there is room");
-    full.set_nonblocking(true).expect("it is open");
-    while full.write(b"x").is_ok() {}
-    full.set_nonblocking(false).expect("it is open");
-    let output = || OwnedFd::from(full.try_clone().expect("there is room"));
+    let blocked = BlockedOutput::new();
     let is_free = || service.run_line("show a") == "a   free\n";
     // The first blocks on its token, and the second on a warning before that.
     for ttl in ["1h", "none"] {
         let mut command = service.command(&words(&format!("acquire a --ttl {ttl}")));
-        let holder = command.stdout(output()).stderr(output()).spawn();
+        let holder = command
+            .stdout(blocked.stdio())
+            .stderr(blocked.stdio())
+            .spawn();
         let mut holder = holder.expect("the binary runs");
         wait_until("it holds", || !is_free());
         signal("-TERM", holder.id());

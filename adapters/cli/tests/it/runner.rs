@@ -1,6 +1,8 @@
 //! Starts the program and reads its output.
 
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixStream;
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -49,10 +51,16 @@ impl RunningProcess {
     }
 
     pub(crate) fn run(command: &mut Command) -> Self {
-        let child = command.stdout(Stdio::piped()).spawn();
-        let mut child = child.expect("the binary runs");
+        Self::run_with_output(command, Stdio::piped())
+    }
+
+    /// Its lines can be read only if `output` is piped.
+    pub(crate) fn run_with_output(command: &mut Command, output: Stdio) -> Self {
+        let mut child = command.stdout(output).spawn().expect("the binary runs");
         let (sender, lines) = channel();
-        let stdout = child.stdout.take().expect("it is piped");
+        let Some(stdout) = child.stdout.take() else {
+            return Self { child, lines };
+        };
         std::thread::spawn(move || {
             for line in BufReader::new(stdout).lines().map_while(Result::ok) {
                 if sender.send(line).is_err() {
@@ -128,4 +136,24 @@ pub(crate) fn kill(name: &str, to: &[&str]) {
         .args(to)
         .status();
     assert!(sent.expect("bash is there").success(), "{to:?} are there");
+}
+
+/// A stream that is full, and whose reader takes nothing.
+pub(crate) struct BlockedOutput {
+    full: UnixStream,
+    _unread: UnixStream,
+}
+
+impl BlockedOutput {
+    pub(crate) fn new() -> Self {
+        let (_unread, mut full) = UnixStream::pair().expect("there is room");
+        full.set_nonblocking(true).expect("it is open");
+        while full.write(b"x").is_ok() {}
+        full.set_nonblocking(false).expect("it is open");
+        Self { full, _unread }
+    }
+
+    pub(crate) fn stdio(&self) -> Stdio {
+        OwnedFd::from(self.full.try_clone().expect("there is room")).into()
+    }
 }

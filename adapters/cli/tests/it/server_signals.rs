@@ -1,7 +1,7 @@
-//! Signals that do not ask a server to stop.
+//! Which signals stop a server, and which do not.
 
 use crate::commands::{is_alive, read, wait_until};
-use crate::runner::{RunningProcess, free_ports, output, program, signal};
+use crate::runner::{BlockedOutput, RunningProcess, free_ports, output, program, signal};
 use crate::terminal::Terminal;
 use std::fs::{self, File};
 use std::process::Command;
@@ -44,4 +44,20 @@ fn a_server_stops_when_its_terminal_is_closed() {
     terminal.wait_for("SIGHUP: the server goes on");
     terminal.close();
     wait_until("it stops", || !is_alive(&terminal.id().to_string()));
+}
+
+#[test]
+fn a_server_whose_output_blocks_serves_and_stops_at_a_signal() {
+    let blocked = BlockedOutput::new();
+    for servers in ["1", "3"] {
+        let folder = tempfile::tempdir().expect("there is room");
+        let port = free_ports();
+        let mut serve = crate::runner::tenure(&["serve", "--dev", "--servers", servers]);
+        serve.args(["--port", &port.to_string(), "--data"]);
+        let server = RunningProcess::run_with_output(serve.arg(folder.path()), blocked.stdio());
+        let endpoint = format!("127.0.0.1:{port}");
+        let serves = || output(&["ls", "--endpoints", &endpoint]).status.success();
+        wait_until("it serves", serves);
+        assert!(server.stop(), "{servers}");
+    }
 }

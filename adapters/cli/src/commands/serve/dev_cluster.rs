@@ -4,7 +4,7 @@
 
 use crate::args::ServeArgs;
 use crate::commands::serve::{
-    CONFLICT_ADVICE, curl_example_line, endpoints_line, print_unbuffered, tls_lock_example_line,
+    CONFLICT_ADVICE, curl_example_line, endpoints_line, tls_lock_example_line,
 };
 use crate::output::exit::{Code, Exit};
 use crate::system::this_program;
@@ -19,6 +19,7 @@ use tenure_core::base::time::HostTime;
 use tenure_rt::signal::StopSignals;
 use tenure_rt::sync::mpsc;
 use tenure_rt::{block_on, clock, select};
+use tenure_server::console::stdout_writer;
 use tenure_server::notify::{NOTIFY_SOCKET, Notifier, Reporter};
 use tenure_server::{Settings, token_key};
 
@@ -131,7 +132,7 @@ pub(crate) fn run(serve: &ServeArgs) -> Result<(), Exit> {
         std::thread::spawn(move || forward_reports(member, child, &sender));
     }
     drop(sender);
-    print_unbuffered(&format_banner(&dev, &servers));
+    stdout_writer::print(&format_banner(&dev, &servers));
     block_on(monitor_servers(
         &dev,
         &mut servers,
@@ -186,7 +187,7 @@ async fn monitor_servers(
         };
         match report {
             Some(ServerReport::Leading(member)) if leader != Some(member) => {
-                print_unbuffered(&new_leader_message(dev, member, servers, lost_at.take()));
+                stdout_writer::print(&new_leader_message(dev, member, servers, lost_at.take()));
                 leader = Some(member);
                 reporter.on_supervising(Ok(()));
             }
@@ -203,8 +204,8 @@ async fn monitor_servers(
                     reporter.on_supervising(Err("no server leads".to_owned()));
                 }
                 match is_removed {
-                    true => print_unbuffered(&server_removed_message(member)),
-                    false => print_unbuffered(&server_ended_message(
+                    true => stdout_writer::print(&server_removed_message(member)),
+                    false => stdout_writer::print(&server_ended_message(
                         dev,
                         member,
                         servers[usize::from(member) - 1].pid,
