@@ -346,6 +346,12 @@ impl Node {
         core::mem::swap(&mut self.out, out);
     }
 
+    /// Whether requests come one at a time, so that a sync on the node's thread delays no other (rule 56).
+    pub fn is_load_serial(&self) -> bool {
+        // Two clients of this server may take turns in the log.
+        self.replica.is_load_serial() && self.pending.command_count() <= 1
+    }
+
     /// When the host must give [`Input::Tick`], if no other input comes earlier.
     pub fn wake_at(&self) -> Option<HostTime> {
         let others = [

@@ -22,6 +22,7 @@
 //! | `leader` | proposing, replication, commit |
 //! | `leader::agreed_clock` | agreed time |
 //! | `leader::deferred_accepts` | batches for followers without requests |
+//! | `serial_load` | whether one server's clients send one command at a time |
 //! | `leader::transfer` | leader transfer |
 //! | `leader_fitness` | which server is best suited to lead |
 //! | `epochs` | the change from one set of voters to the next |
@@ -46,6 +47,7 @@ mod log;
 pub mod message;
 pub mod promise_quorum;
 mod queue_usage;
+mod serial_load;
 mod size_limits;
 mod snapshot_transfer;
 
@@ -80,6 +82,7 @@ use leader_fitness::{DiskLatency, DiskSpace, Fitness};
 use log::MemoryLog;
 use message::{Message, Proposal, StateDigest};
 use promise_quorum::PromisePart;
+use serial_load::SerialLoad;
 use snapshot_transfer::SnapshotTransfer;
 
 /// What this server knows of a peer.
@@ -135,6 +138,7 @@ pub struct Replica {
     durable: RecordNo,
     durable_slot: DurableSlot,
     deferred: DeferredSync,
+    serial_load: SerialLoad,
     peers: BTreeMap<NodeId, Peer>,
     election: ElectionState,
     leader_failures: LeaderFailures,
@@ -188,6 +192,7 @@ impl Replica {
             acceptor: Acceptor::new(recovered.promised, config.epoch()),
             durable_slot: DurableSlot::new(log.decided()),
             deferred: DeferredSync::default(),
+            serial_load: SerialLoad::default(),
             log,
             bounds: ReplicaBounds::default(),
             records: RecordNo::new(0),

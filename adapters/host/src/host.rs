@@ -55,6 +55,10 @@ pub trait NodeInterface: Send + 'static {
     fn step(&mut self, now: HostTime, input: Input, out: &mut Vec<Output>);
     /// `Node::wake_at`.
     fn wake_at(&self) -> Option<HostTime>;
+    /// `Node::is_load_serial`.
+    fn is_load_serial(&self) -> bool {
+        false
+    }
     /// `Node::view`, for metrics. A node without a view is not measured.
     fn view(&self) -> Option<NodeView<'_>> {
         None
@@ -68,6 +72,10 @@ impl NodeInterface for Node {
 
     fn wake_at(&self) -> Option<HostTime> {
         Self::wake_at(self)
+    }
+
+    fn is_load_serial(&self) -> bool {
+        Self::is_load_serial(self)
     }
 
     fn view(&self) -> Option<NodeView<'_>> {
@@ -288,7 +296,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// history still logs the time for the other servers.
     #[must_use]
     pub fn with_history(mut self, history: Option<HistoryThread>) -> Self {
-        (self.history, self.wall_clock) = (history, Some(WallClockReader::default()));
+        self.history = history;
+        self.wall_clock = Some(WallClockReader::default());
         self
     }
 

@@ -1,10 +1,10 @@
 //! Decides when and on which thread the log is synced.
 //!
 //! Passing a group to another thread costs more than a sync of a fast disk: 32 µs instead of 25,
-//! and 14.5 µs of CPU time instead of 8.5. So the loop syncs by itself while the disk is fast, and
-//! uses a thread while it is slow. The records that arrive meanwhile become the next group, so a
-//! slower disk gets larger groups. If a fast disk hangs, a [standby thread](tenure_rt::blocking_calls) runs
-//! the loop.
+//! and 14.5 µs of CPU time instead of 8.5. So the loop syncs by itself while the disk is fast or
+//! requests come one at a time, and otherwise uses a thread. The records that arrive meanwhile become the
+//! next group, so a slower disk gets larger groups. If the loop's own sync hangs, a
+//! [standby thread](tenure_rt::blocking_calls) runs the loop.
 
 use crate::disk_thread::{DiskThread, JobThread};
 use crate::metrics::SyncMetrics;
@@ -18,7 +18,7 @@ use tenure_rt::clock;
 /// The thread on which groups are synced.
 #[derive(Clone, Copy, Debug, Default, Eq, PartialEq)]
 pub enum SyncMode {
-    /// The node's thread while the disk is fast, and a separate one while it is slow.
+    /// The node's thread if [`SlowSyncDetector`] allows it, and otherwise a separate one.
     #[default]
     Adaptive,
     /// Always the node's thread, also for promises and loads. The simulator has no others.
@@ -70,11 +70,13 @@ impl Syncer {
         &mut self,
         group: impl SealedGroup,
         through: Option<RecordNo>,
+        is_load_serial: bool,
     ) -> io::Result<Option<RecordNo>> {
         assert!(self.is_idle(), "one group is synced at a time");
         self.through = through;
         self.metrics.on_sync_begun();
-        match (group.simulated_delay(), self.mode, self.recent.is_slow()) {
+        let may_wait = self.recent.begin_sync(clock::now(), is_load_serial);
+        match (group.simulated_delay(), self.mode, may_wait) {
             (Some(pace), ..) => self.thread.begin_async_job(async move {
                 clock::sleep(pace).await;
                 sync_and_measure(group)
@@ -83,11 +85,11 @@ impl Syncer {
                 self.record_duration(sync_and_measure(group)?);
                 return Ok(through);
             }
-            (None, SyncMode::Adaptive, false) => {
+            (None, SyncMode::Adaptive, true) => {
                 self.thread
                     .begin_job(JobThread::WithStandby, || sync_and_measure(group))?;
             }
-            (None, SyncMode::Thread, _) | (None, SyncMode::Adaptive, true) => {
+            (None, SyncMode::Thread, _) | (None, SyncMode::Adaptive, false) => {
                 self.thread
                     .begin_job(JobThread::Thread, || sync_and_measure(group))?;
             }
@@ -110,7 +112,7 @@ impl Syncer {
     }
 
     fn record_duration(&mut self, took: Duration) {
-        self.recent.record_sync(took);
+        self.recent.record_sync(took, clock::now());
         self.metrics.observe(took);
     }
 }
@@ -137,7 +139,9 @@ mod tests {
             let mut syncer = Syncer::new(SyncMode::Thread, syncs.clone());
             let (end, gate) = channel();
             let group: DiskJob<()> = Box::new(move || gate.recv().map_err(io::Error::other));
-            syncer.begin_sync(group, None).expect("a thread starts");
+            syncer
+                .begin_sync(group, None, false)
+                .expect("a thread starts");
             let value = syncs.gauge_value(clock::now().plus(hour));
             end.send(()).expect("the sync waits");
             assert!(value >= hour);

@@ -113,6 +113,10 @@ impl Node {
         if has_new_rights || self.is_reauthorizing() {
             self.dismiss_unchecked_timeouts(&events);
         }
+        self.replica.count_serial_entry(match events.as_slice() {
+            [Event::Answered { command_id, .. }] => Some(command_id.node),
+            _ => None,
+        });
         // Only answers are sure to be for a server with a recent request.
         let is_answer = |event: &Event| matches!(event, Event::Answered { .. });
         if has_new_rights || !events.iter().all(is_answer) {

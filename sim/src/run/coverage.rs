@@ -129,6 +129,7 @@ marks! {
     SlowCpu = Fault "slow_cpu",
     CostlyRound = Fault "work_of_a_round_takes_a_millisecond",
     SyncBlocks = Fault "disk_sync_blocks_the_node",
+    SerialSyncBlocks = Fault "sync_of_a_serial_request_blocks_the_node",
     StandbyTakesOver = Fault "disk_sync_blocks_until_the_standby_takes_over",
     SyncError = Fault "disk_sync_error",
     SlowDisk = Fault "disk_slow_for_long",

@@ -12,6 +12,7 @@ use crate::run::coverage::{Mark, Marks};
 use std::time::Duration;
 use tenure_core::base::ids::Slot;
 use tenure_core::base::limits::SYNC_BLOCKS_MAX;
+use tenure_core::base::time::HostTime;
 use tenure_core::entry::Entry;
 use tenure_core::node::input::Input;
 
@@ -29,13 +30,18 @@ impl Server {
             return;
         };
         let takes = Duration::from_nanos(ends - now);
-        if !process.syncs.is_slow() {
+        let began_at = HostTime::from_nanos(now);
+        if process
+            .syncs
+            .begin_sync(began_at, process.node.is_load_serial())
+        {
+            marks.hit_if(process.syncs.is_slow(), Mark::SerialSyncBlocks);
             marks.hit(Mark::SyncBlocks);
             marks.hit_if(takes > SYNC_BLOCKS_MAX, Mark::StandbyTakesOver);
             let until = now + takes.min(SYNC_BLOCKS_MAX).as_nanos() as Nanos;
             process.busy_until = process.busy_until.max(until);
         }
-        process.syncs.record_sync(takes);
+        process.syncs.record_sync(takes, HostTime::from_nanos(ends));
     }
 
     /// Until when a fault of the disk holds up a read that begins now.

@@ -132,7 +132,8 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
     /// Adds records to the open group while they fit. Records for which the disk has no room, or no
     /// segment yet, wait and are not acknowledged.
     fn append_records(&mut self) -> Result<(), HostError> {
-        (self.is_disk_full, self.append_again_at) = (false, None);
+        self.is_disk_full = false;
+        self.append_again_at = None;
         while let Some((number, record)) = self.to_append.front() {
             if self.log.is_awaiting_segment(Some(record)) {
                 self.append_again_at = Some(clock::now().plus(SEGMENT_RETRY));
@@ -165,7 +166,7 @@ impl<N: NodeInterface, L: Log, P: Peers> Host<N, L, P> {
         let group = self.log.seal_group().map_err(disk_error("written"))?;
         if let Some(through) = self
             .syncer
-            .begin_sync(group, through)
+            .begin_sync(group, through, self.node.is_load_serial())
             .map_err(disk_error("synced"))?
         {
             self.inputs.push(Input::Durable { through });

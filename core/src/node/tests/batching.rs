@@ -1,5 +1,5 @@
 //! Under load servers make larger entries and fewer syncs, but not at the cost of a round trip
-//! (rules 53 to 55).
+//! (rules 53 to 56).
 
 use super::*;
 use crate::config::KeyHash;
@@ -104,10 +104,22 @@ fn that_follower_is_prompt_again_when_the_other_one_fails_or_slows_down() {
     }
 }
 
+/// Like [`time_serial_requests`] for server 3, with clients at both followers that take turns.
+fn time_requests_at_both_followers(world: &mut World, turns: usize) -> (Vec<Duration>, usize) {
+    let mut times = Vec::new();
+    let mut deferred = 0;
+    for at in [2, 3].repeat(turns) {
+        let (took, was_deferred) = time_serial_requests_at(world, at, 1, 3);
+        times.extend(took);
+        deferred += was_deferred;
+    }
+    (times, deferred)
+}
+
 #[test]
 fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
     let mut world = cluster(NEAR);
-    time_serial_requests_at(&mut world, 3, 100, 3);
+    time_requests_at_both_followers(&mut world, 50);
     let is_deferring = (0..10).any(|_| time_serial_requests_at(&mut world, 3, 1, 3).1 == 1);
     assert!(is_deferring);
     let before = world.disks[&3].records.len();
@@ -123,10 +135,53 @@ fn deferred_records_go_to_the_disk_in_the_round_in_which_it_is_reported_full() {
 #[test]
 fn a_spare_follower_with_a_client_syncs_in_batches_and_answers_at_once() {
     let mut world = cluster(NEAR);
-    time_serial_requests_at(&mut world, 3, 100, 3);
-    let (times, deferred) = time_serial_requests_at(&mut world, 3, 80, 3);
+    time_requests_at_both_followers(&mut world, 50);
+    let (times, deferred) = time_requests_at_both_followers(&mut world, 40);
     assert!(deferred >= 65, "{deferred}");
     assert!(times.iter().all(|took| *took == SYNC + NEAR * 4));
+}
+
+#[test]
+fn the_follower_with_the_only_client_completes_the_majority_and_the_other_gets_batches() {
+    let mut world = cluster(NEAR);
+    time_serial_requests(&mut world, 100, 3);
+    for (sender, spare) in [(3, 2), (2, 3), (3, 2)] {
+        let (first_times, _) = time_serial_requests_at(&mut world, sender, 200, spare);
+        world.transfers.clear();
+        let (times, deferred) = time_serial_requests_at(&mut world, sender, 80, spare);
+        let is_for_spare = |(from, to, ..): &&(u64, u64, _, _)| *from == 1 && *to == spare;
+        let sent = world.transfers.iter().filter(is_for_spare).count();
+        assert!(sent <= 80 / 4, "{sender}: {sent} batches and pings");
+        assert!(deferred >= 65, "{sender}: {deferred}");
+        let is_prompt = |took: &Duration| *took <= SYNC + NEAR * 4;
+        assert!(times.iter().all(is_prompt), "{sender}: {times:?}");
+        assert!(
+            first_times.iter().all(is_prompt),
+            "{sender}: {first_times:?}"
+        );
+    }
+}
+
+#[test]
+fn a_load_is_serial_only_with_single_commands_of_one_server() {
+    let mut world = cluster(NEAR);
+    let serial_servers = |world: &mut World| {
+        world.run(MS * 6);
+        let nodes = world.nodes.values();
+        nodes.filter(|node| node.is_load_serial()).count()
+    };
+    time_serial_requests_at(&mut world, 2, 40, 3);
+    assert_eq!(serial_servers(&mut world), 3);
+    let last = submit_batch_at(&mut world, 2, 2);
+    assert!(!world.nodes[&2].is_load_serial(), "two requests are open");
+    await_answer(&mut world, last);
+    time_requests_at_both_followers(&mut world, 20);
+    assert_eq!(serial_servers(&mut world), 0);
+    for _ in 0..40 {
+        let last = submit_batch(&mut world, 2);
+        await_answer(&mut world, last);
+    }
+    assert_eq!(serial_servers(&mut world), 0);
 }
 
 #[test]

@@ -84,7 +84,7 @@ impl Acquire {
 
     pub(super) fn check_detached(&self, client: RetryIdentity) -> Result<(), &'static str> {
         let is_for_one_lock =
-            self.any.is_none() && self.parts.count() == 1 && self.parts.indirect().is_none();
+            || self.any.is_none() && self.parts.count() == 1 && self.parts.indirect().is_none();
         if !self.detached {
             Ok(())
         } else if self.owner.is_none() || self.wait_ms == 0 {
@@ -93,7 +93,7 @@ impl Acquire {
             Err("a waiting booking needs a ttl or a fixed end")
         } else if client.session().is_some() {
             Err("a waiting booking can't belong to a session")
-        } else if self.pool.is_none() && !is_for_one_lock {
+        } else if self.pool.is_none() && !is_for_one_lock() {
             Err("a waiting booking is for one lock or for a pool of labels, without limits")
         } else {
             Ok(())

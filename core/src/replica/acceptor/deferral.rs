@@ -1,7 +1,7 @@
 //! Decides whether the work of a follower that the majority does not need may be deferred (rule 53). Such
 //! a follower asks this for its syncs, and the leader for its messages.
 //!
-//! Followers with lower numbers stay prompt. Whether they really suffice shows in the time from an accept
+//! Followers of lower rank stay prompt. Whether they really suffice shows in the time from an accept
 //! to its decision: if that grows, the spare follower was needed, and the next attempt comes after a longer
 //! and longer run of entries.
 

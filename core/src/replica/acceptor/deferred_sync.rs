@@ -82,7 +82,7 @@ impl Replica {
         }
     }
 
-    /// Whether the leader and healthy followers with lower numbers are a majority.
+    /// Whether the leader and healthy followers of lower rank are a majority.
     fn is_spare_voter(&self) -> bool {
         let me = self.config.me();
         let follows = matches!(self.role, Role::Following) && !self.is_stopping;
@@ -92,9 +92,10 @@ impl Replica {
         else {
             return false;
         };
+        let rank = |node| self.serial_load.rank(node);
         let is_prompt = |(node, peer): &(NodeId, &Peer)| {
             let is_healthy = peer.fitness.space != DiskSpace::Full && !peer.fitness.is_very_slow();
-            (*node == leader || *node < me) && self.is_reachable(peer) && is_healthy
+            (*node == leader || rank(*node) < rank(me)) && self.is_reachable(peer) && is_healthy
         };
         self.voting_peers().filter(is_prompt).count() >= self.config.quorum()
     }

@@ -55,6 +55,7 @@ impl Replica {
             return;
         };
         let now = self.now;
+        let rank = |node| self.serial_load.rank(node);
         leading.deferral.on_decided(leading.commit, now);
         if leading.hand_over.is_some() || leading.ending.is_holding_proposals() {
             leading.deferral.stop();
@@ -63,7 +64,7 @@ impl Replica {
             let may_wait =
                 last_needed.is_some_and(|last| match progress.unsent_entries(leading.next) {
                     0 => progress.lacks_commit(leading.commit),
-                    unsent => *follower > last && unsent < BATCH_ENTRIES_MAX,
+                    unsent => rank(*follower) > rank(last) && unsent < BATCH_ENTRIES_MAX,
                 });
             let deferred = &mut progress.deferred;
             let since = deferred.since.unwrap_or(now);
@@ -86,7 +87,7 @@ impl Replica {
         }
     }
 
-    /// The last of the followers with the lowest numbers that complete the majority. `None` unless accepts
+    /// The last of the followers of the lowest rank that complete the majority. `None` unless accepts
     /// may be deferred. That needs each of them to have all decided entries: otherwise it is down, slow
     /// or catching up.
     fn last_needed_follower(&self) -> Option<NodeId> {
@@ -96,8 +97,12 @@ impl Replica {
             .filter(|leading| leading.deferral.is_active())?;
         let keeps_up =
             |node: &NodeId| leading.acked_slot(*node, self.config.me()) >= leading.commit;
-        let voters = self.voting_peers().map(|(node, _)| node);
-        voters
+        let voters = || self.voting_peers().map(|(node, _)| node);
+        let is_sender = |node: &NodeId| self.serial_load.sender() == Some(*node);
+        let others = voters().filter(|node| !is_sender(node));
+        voters()
+            .filter(is_sender)
+            .chain(others)
             .take_while(keeps_up)
             .nth(self.config.quorum().checked_sub(2)?)
     }
