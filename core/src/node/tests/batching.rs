@@ -151,7 +151,11 @@ fn the_follower_with_the_only_client_completes_the_majority_and_the_other_gets_b
         let (times, deferred) = time_serial_requests_at(&mut world, sender, 80, spare);
         let is_for_spare = |(from, to, ..): &&(u64, u64, _, _)| *from == 1 && *to == spare;
         let sent = world.transfers.iter().filter(is_for_spare).count();
-        assert!(sent <= 80 / 4, "{sender}: {sent} batches and pings");
+        // A batch has eight entries. If the spare follower acknowledges it first, the decision follows at once.
+        assert!(
+            sent <= 2 * 80 / 8 + 4,
+            "{sender}: {sent} messages, with pings"
+        );
         assert!(deferred >= 65, "{sender}: {deferred}");
         let is_prompt = |took: &Duration| *took <= SYNC + NEAR * 4;
         assert!(times.iter().all(is_prompt), "{sender}: {times:?}");
