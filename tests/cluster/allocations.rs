@@ -80,7 +80,7 @@ fn cargo_counts_accounts_for_each_instruction_of_a_profile() {
     }
     let options =
         Options::parse_from("counts --servers 1 --clients 2 --cycles 1 --samples 1".split(' '));
-    let profile = record_samples(&options, Protocol::Native)[0]
+    let profile = record_samples(&options, Protocol::Native, tenure_tests::binary::tenure())[0]
         .profiles
         .concat();
     let counts = Counts::parse(&profile);

@@ -9,6 +9,7 @@ use rustix::process::Signal;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use tenure_tests::binary::tenure;
 use tenure_tests::process::Process;
 
 pub(crate) struct Sample {
@@ -17,26 +18,34 @@ pub(crate) struct Sample {
     entries: u64,
 }
 
+impl Sample {
+    /// The instructions of all servers.
+    pub(super) fn instructions(&self) -> u64 {
+        let profiles = self.profiles.iter();
+        profiles
+            .map(|profile| Counts::parse(profile).instructions)
+            .sum()
+    }
+}
+
 /// Also writes the profiles of the result.
 pub(super) fn measure(options: &Options, protocol: Protocol) -> Table {
-    let instructions = |sample: &Sample| -> u64 {
-        let profiles = sample.profiles.iter();
-        profiles.map(|it| Counts::parse(it).instructions).sum()
-    };
-    let samples = record_samples(options, protocol).into_iter();
-    let best = samples.min_by_key(instructions).expect("there is a sample");
+    let samples = record_samples(options, protocol, tenure()).into_iter();
+    let best = samples
+        .min_by_key(Sample::instructions)
+        .expect("there is a sample");
     fs::create_dir_all(&options.profiles).expect("--profiles names a folder");
     let mut rows = Vec::new();
     for (row, profile) in best.profiles.iter().enumerate() {
         let name = format!("callgrind.{}.{}", protocol.name(), role(row));
         fs::write(options.profiles.join(name), profile).expect("the folder is writable");
-        let it = Counts::parse(profile);
+        let counts = Counts::parse(profile);
         let counts = [
-            it.instructions,
-            it.sha_instructions,
-            it.allocations,
-            it.reallocations,
-            it.syncs,
+            counts.instructions,
+            counts.sha_instructions,
+            counts.allocations,
+            counts.reallocations,
+            counts.syncs,
         ];
         rows.push(counts.map(|count| count as f64).into());
     }
@@ -54,10 +63,10 @@ pub(super) fn measure(options: &Options, protocol: Protocol) -> Table {
     }
 }
 
-/// Runs new servers under load.
-pub(crate) fn record_samples(options: &Options, protocol: Protocol) -> Vec<Sample> {
+/// Runs new servers of `program` under load.
+pub(crate) fn record_samples(options: &Options, protocol: Protocol, program: &Path) -> Vec<Sample> {
     let mut cluster = Cluster::start(options.servers.into(), |serve, folder| {
-        under_callgrind(&serve, folder)
+        under_callgrind(program, &serve, folder)
     });
     send_to_callgrind(&mut cluster, &["instrumentation", "on"]);
     cluster.members.leader(TIMEOUT);
@@ -91,7 +100,7 @@ pub(crate) fn record_samples(options: &Options, protocol: Protocol) -> Vec<Sampl
     (1..=options.samples).map(sample).collect()
 }
 
-fn under_callgrind(serve: &Command, folder: &Path) -> Command {
+fn under_callgrind(program: &Path, serve: &Command, folder: &Path) -> Command {
     let folder = folder.display();
     let mut command = Command::new("valgrind");
     command
@@ -99,7 +108,7 @@ fn under_callgrind(serve: &Command, folder: &Path) -> Command {
         .args(["--compress-strings=no", "--separate-recs=1"])
         .arg(format!("--callgrind-out-file={folder}/profile.%p"))
         .arg(format!("--vgdb-prefix={folder}/vgdb"))
-        .arg(serve.get_program())
+        .arg(program)
         .args(serve.get_args());
     command
 }

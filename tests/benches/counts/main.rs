@@ -4,6 +4,7 @@
 pub(crate) mod callgrind;
 pub(crate) mod client;
 mod cluster;
+mod comparison;
 mod perf;
 pub(crate) mod profile;
 mod table;
@@ -11,6 +12,8 @@ mod table;
 use clap::{Parser, ValueEnum};
 use client::Protocol;
 use std::path::PathBuf;
+use std::process::ExitCode;
+use tenure_tests::binary::tenure;
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
 enum Tool {
@@ -50,30 +53,45 @@ pub(crate) struct Options {
     /// For callgrind: cycles of each client in a sample, and in the warm-up
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     cycles: u32,
-    /// For callgrind: samples. Timers and elections only add work, so the one with the fewest instructions counts
+    /// For callgrind and --against: samples. Timers and elections only add work, so the lowest one counts
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u32).range(1..))]
     samples: u32,
     /// The folder for the profiles of that sample
     #[arg(long, value_name = "DIR", default_value = env!("CARGO_TARGET_TMPDIR"))]
     profiles: PathBuf,
+    /// Count instructions and system calls beside this other build, and fail if one has risen by more than 3 %
+    #[arg(long, value_name = "PROGRAM", conflicts_with = "tools")]
+    against: Option<PathBuf>,
     /// Cargo adds this.
     #[arg(long = "bench", hide = true)]
     _bench: bool,
 }
 
-fn main() {
+fn main() -> ExitCode {
     let options = Options::parse();
+    let Some(other) = &options.against else {
+        print_counts(&options);
+        return ExitCode::SUCCESS;
+    };
+    let mut passes = true;
+    for &protocol in &options.protocols {
+        passes &= comparison::compare(&options, protocol, other);
+    }
+    ExitCode::from(u8::from(!passes))
+}
+
+fn print_counts(options: &Options) {
     for &protocol in &options.protocols {
         let name = protocol.name();
         if options.tools.contains(&Tool::Callgrind) {
-            callgrind::measure(&options, protocol).print(&format!("{name}, under callgrind"));
+            callgrind::measure(options, protocol).print(&format!("{name}, under callgrind"));
             println!(
                 "profiles: {}/callgrind.{name}.*",
                 options.profiles.display()
             );
         }
         if options.tools.contains(&Tool::Perf) {
-            perf::measure(&options, protocol).print(&format!("{name}, at full speed"));
+            perf::measure(options, protocol, tenure()).print(&format!("{name}, at full speed"));
         }
     }
 }

@@ -5,6 +5,7 @@ use super::client::Protocol;
 use super::cluster::Cluster;
 use super::table::Table;
 use std::io::{Read as _, Write as _};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use tenure_tests::binary::tenure;
 
@@ -71,11 +72,20 @@ impl PerfStat {
     }
 }
 
-pub(super) fn measure(options: &Options, protocol: Protocol) -> Table {
-    let mut cluster = Cluster::start(options.servers.into(), |serve, _| serve);
+/// The first column has the system calls.
+pub(super) fn measure(options: &Options, protocol: Protocol, program: &Path) -> Table {
+    let mut cluster = Cluster::start(options.servers.into(), |serve, _| {
+        let mut command = Command::new(program);
+        command.args(serve.get_args());
+        command
+    });
     run_load(&cluster, options, protocol);
     let servers = cluster.servers_by_role();
-    let messages_before = Vec::from_iter(servers.iter().map(|it| cluster.sent_peer_messages(*it)));
+    let messages_before = Vec::from_iter(
+        servers
+            .iter()
+            .map(|server| cluster.sent_peer_messages(*server)),
+    );
     let entries_before = cluster.applied_entries(servers[0]);
     let attach = |server: &usize| PerfStat::attach(cluster.members.process(*server).id());
     let counters: Vec<PerfStat> = servers.iter().map(attach).collect();
