@@ -169,13 +169,11 @@ fn index_of(status: &Value) -> u64 {
 
 /// Restores a backup with the token key of `old`. The server names the same losses as `status`.
 fn restore(count: usize, old: &Members, (file, status): &(PathBuf, Value)) -> Members {
-    let new = Members::restored(count, file, &old.path().join("token.key"));
-    let output = new.output();
+    let mut new = Members::restored(count, file, &old.path().join("token.key"));
     for loss in status["losses"].as_array().expect("it is a list") {
-        assert!(
-            output.contains(loss.as_str().expect("it is a text")),
-            "{output}"
-        );
+        let loss = loss.as_str().expect("it is a text");
+        new.process(1)
+            .wait_for_line(PATIENCE, loss, |line| line.contains(loss).then_some(()));
     }
     new
 }

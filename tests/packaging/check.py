@@ -239,7 +239,7 @@ def test_host_keeps_its_data_and_settings_when_one_package_replaces_the_other() 
         assert host.execute(f"dpkg --verify {package}; cat /etc/tenure/client.toml", "job") == settings
 
     change_to("tenure")
-    host.execute(f"cd /tmp; tenure token-key token.key; {in_manual(r'`(install -g tenure .*)`')}")
+    host.execute(f"cd /tmp; tenure token-key token.key; {in_manual(r'`(install -g tenure .*?)`')}")
     with packaged_server(host, "--bootstrap"):
         token = host.execute("tenure acquire kept --ttl 10m 2>/dev/null", "job").strip()
     for package in ("tenure", "tenure-client", "tenure"):

@@ -146,7 +146,7 @@ pub(crate) struct LockArgs {
     #[arg(long, value_name = "N", requires = "newest")]
     pub(crate) skip_code: Option<u8>,
     /// Free the lock this long after the servers lose their connection to this process, instead of waiting for the ttl. Use it when a
-    /// standby should take over quickly. A machine that goes silent is noticed after about 20s. At least 2s.
+    /// standby should take over quickly. A paused process or a silent machine is noticed after 3s. At least 2s.
     #[arg(long, value_name = "TIME", value_parser = parse_session_grace, conflicts_with = "expires", help_heading = ADVANCED)]
     pub(crate) grace: Option<Duration>,
     /// Do not stop the processes that the command leaves behind. Use it when the command starts a daemon, which then runs without the lock.
