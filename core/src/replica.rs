@@ -16,13 +16,13 @@
 //! | `acceptor` | promises and accepts (Paxos Made Simple, §2.2, phases 1b and 2b) |
 //! | `acceptor::deferred_sync` | records that wait for a larger sync |
 //! | `acceptor::deferral` | whether the work of a spare follower may wait |
+//! | `acceptor::serial_load` | whether one server's clients send one command at a time |
 //! | `election` | when to suspect a leader, and which server stands first |
 //! | `election::candidate` | pre-vote, prepare, and the choice of values (phases 1a and 2a) |
 //! | `promise_quorum` | the only place where votes become evidence |
 //! | `leader` | proposing, replication, commit |
 //! | `leader::agreed_clock` | agreed time |
 //! | `leader::deferred_accepts` | batches for followers without requests |
-//! | `serial_load` | whether one server's clients send one command at a time |
 //! | `leader::transfer` | leader transfer |
 //! | `leader_fitness` | which server is best suited to lead |
 //! | `epochs` | the change from one set of voters to the next |
@@ -47,7 +47,6 @@ mod log;
 pub mod message;
 pub mod promise_quorum;
 mod queue_usage;
-mod serial_load;
 mod size_limits;
 mod snapshot_transfer;
 
@@ -64,6 +63,7 @@ use crate::config::{Config, SharedConfig};
 use crate::entry::{Entry, LeadershipStart};
 use acceptor::deferred_sync::DeferredSync;
 use acceptor::durable_slot::DurableSlot;
+use acceptor::serial_load::SerialLoad;
 use acceptor::{AcceptHeader, Acceptor};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -82,7 +82,6 @@ use leader_fitness::{DiskLatency, DiskSpace, Fitness};
 use log::MemoryLog;
 use message::{Message, Proposal, StateDigest};
 use promise_quorum::PromisePart;
-use serial_load::SerialLoad;
 use snapshot_transfer::SnapshotTransfer;
 
 /// What this server knows of a peer.

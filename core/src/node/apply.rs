@@ -113,10 +113,11 @@ impl Node {
         if has_new_rights || self.is_reauthorizing() {
             self.dismiss_unchecked_timeouts(&events);
         }
-        self.replica.count_serial_entry(match events.as_slice() {
+        let sender = match events.as_slice() {
             [Event::Answered { command_id, .. }] => Some(command_id.node),
             _ => None,
-        });
+        };
+        self.replica.count_serial_entry(slot, sender);
         // Only answers are sure to be for a server with a recent request.
         let is_answer = |event: &Event| matches!(event, Event::Answered { .. });
         if has_new_rights || !events.iter().all(is_answer) {

@@ -18,6 +18,7 @@ use alloc::vec::Vec;
 pub(super) mod deferral;
 pub(super) mod deferred_sync;
 pub(super) mod durable_slot;
+pub(super) mod serial_load;
 
 /// How many slots may be decided before the log gets a hint of it. A restart reads at most this
 /// many decided slots as undecided. A hint in every record would cost 8 bytes a slot. The log also

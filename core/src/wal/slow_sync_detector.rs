@@ -20,6 +20,9 @@ const SAMPLE_COUNT: usize = 128;
 const STREAK_INTERVAL_MAX: Duration = Duration::from_millis(2);
 /// The length of a streak after which the node's thread may wait for an ordinary disk.
 const STREAK_MIN: u32 = 16;
+/// The length at which a streak begins anew. A waiting thread cannot notice that the other servers have
+/// become faster, and decide without it.
+const STREAK_MAX: u32 = 1024;
 
 /// The durations of the last syncs.
 #[derive(Debug, Default)]
@@ -39,7 +42,7 @@ impl SlowSyncDetector {
 
     /// Notes that a sync begins. Returns whether the node's thread may wait for it.
     pub fn begin_sync(&mut self, now: HostTime, is_load_serial: bool) -> bool {
-        if !is_load_serial || !self.is_in_streak(now) {
+        if !is_load_serial || !self.is_in_streak(now) || self.streak >= STREAK_MAX {
             self.streak = 0;
         }
         !self.is_slow || self.streak >= STREAK_MIN
@@ -83,7 +86,7 @@ impl SlowSyncDetector {
 
 #[cfg(test)]
 mod tests {
-    use super::{HostTime, SAMPLE_COUNT, SlowSyncDetector};
+    use super::{HostTime, SAMPLE_COUNT, STREAK_MAX, STREAK_MIN, SlowSyncDetector};
     use core::time::Duration;
 
     #[test]
@@ -153,6 +156,20 @@ mod tests {
             let (is_awaited, _) = run_serial_load(&mut SlowSyncDetector::default(), sync, pause);
             assert_eq!(is_awaited, expected, "{sync} {pause}");
         }
+    }
+
+    #[test]
+    fn a_long_serial_load_uses_the_other_thread_from_time_to_time() {
+        let mut recent = SlowSyncDetector::default();
+        let sync = Duration::from_micros(500);
+        let (_, mut now) = run_serial_load(&mut recent, 500, 0);
+        let mut on_other_thread = 0;
+        for _ in 0..STREAK_MAX {
+            on_other_thread += u32::from(!recent.begin_sync(now, true));
+            now = now.plus(sync);
+            recent.record_sync(sync, now);
+        }
+        assert_eq!(on_other_thread, STREAK_MIN);
     }
 
     #[test]

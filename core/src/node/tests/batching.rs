@@ -171,11 +171,11 @@ fn a_load_is_serial_only_with_single_commands_of_one_server() {
     let mut world = cluster(NEAR);
     let serial_servers = |world: &mut World| {
         world.run(MS * 6);
-        let nodes = world.nodes.values();
-        nodes.filter(|node| node.is_load_serial()).count()
+        let needed = [1, 2].map(|node| &world.nodes[&node]);
+        needed.iter().filter(|node| node.is_load_serial()).count()
     };
     time_serial_requests_at(&mut world, 2, 40, 3);
-    assert_eq!(serial_servers(&mut world), 3);
+    assert_eq!(serial_servers(&mut world), 2);
     let last = submit_batch_at(&mut world, 2, 2);
     assert!(!world.nodes[&2].is_load_serial(), "two requests are open");
     await_answer(&mut world, last);
@@ -186,6 +186,21 @@ fn a_load_is_serial_only_with_single_commands_of_one_server() {
         await_answer(&mut world, last);
     }
     assert_eq!(serial_servers(&mut world), 0);
+}
+
+#[test]
+fn a_server_whose_disk_is_the_slowest_answers_without_waiting_for_it() {
+    for slow in [1, 2, 3] {
+        let mut world = cluster(NEAR);
+        world.slow_disk(slow, SYNC * 5);
+        let mut serial_streak = 0;
+        for _ in 0..300 {
+            time_serial_requests_at(&mut world, slow, 1, slow);
+            let is_serial = world.nodes[&slow].is_load_serial();
+            serial_streak = if is_serial { serial_streak + 1 } else { 0 };
+            assert!(serial_streak < 16, "{slow}");
+        }
+    }
 }
 
 #[test]
