@@ -1,6 +1,6 @@
 """Measures what the client costs. It is no test: docs/operate/performance.md has its figures.
 
-    python benchmark.py [cycles] [idle] [busy] [waiting]
+    python benchmark.py [cycles] [latency] [idle] [busy] [waiting]
     python benchmark.py against COMMIT PROGRAM
 
 It needs `tenure` as for `tenure.testing`. With redis-py and `redis-server` it measures those too.
@@ -19,6 +19,7 @@ import re
 import resource
 import shutil
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
@@ -98,27 +99,39 @@ def with_asyncio(
     return lambda: runner.run(batch())
 
 
+def has_redis() -> bool:
+    found = bool(importlib.util.find_spec("redis") and shutil.which("redis-server"))
+    if not found:
+        print("redis-py: left out, because it or redis-server is not installed")
+    return found
+
+
 @contextlib.contextmanager
-def with_redis(runner: asyncio.Runner) -> Iterator[dict[str, Batch]]:
-    redis = importlib.import_module("redis")
+def redis_server() -> Iterator[int]:
+    """Yields its port."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as server:
         try:
             assert server.stdout and any("Ready to accept" in line for line in server.stdout)
-            client = redis.Redis("127.0.0.1", port)
-            other = importlib.import_module("redis.asyncio").Redis(host="127.0.0.1", port=port)
-            print(f"Redis {client.info()['redis_version']}, redis-py {redis.__version__}")
-            yield {
-                "redis-py": blocking(lambda: client.lock("redis", timeout=30)),
-                "redis-py with asyncio": with_asyncio(
-                    runner, lambda: other.lock("aio", timeout=30)
-                ),
-            }
-            runner.run(other.aclose())
+            yield port
         finally:
             server.kill()
+
+
+@contextlib.contextmanager
+def with_redis(runner: asyncio.Runner) -> Iterator[dict[str, Batch]]:
+    redis = importlib.import_module("redis")
+    with redis_server() as port:
+        client = redis.Redis("127.0.0.1", port)
+        other = importlib.import_module("redis.asyncio").Redis(host="127.0.0.1", port=port)
+        print(f"Redis {client.info()['redis_version']}, redis-py {redis.__version__}")
+        yield {
+            "redis-py": blocking(lambda: client.lock("redis", timeout=30)),
+            "redis-py with asyncio": with_asyncio(runner, lambda: other.lock("aio", timeout=30)),
+        }
+        runner.run(other.aclose())
 
 
 def cycles(url: str) -> None:
@@ -131,10 +144,8 @@ def cycles(url: str) -> None:
             "aiohttp by hand": stack.enter_context(by_hand_with_aiohttp(runner, url)),
             "tenure.AsyncClient": with_asyncio(runner, lambda: other.lock("asyncio")),
         }
-        if importlib.util.find_spec("redis") and shutil.which("redis-server"):
+        if has_redis():
             batches |= stack.enter_context(with_redis(runner))
-        else:
-            print("redis-py: left out, because it or redis-server is not installed")
         used = dict.fromkeys(batches, 0.0)
         for round in range(ROUNDS + 1):
             for name, batch in batches.items():
@@ -147,6 +158,28 @@ def cycles(url: str) -> None:
     for name, peer in PEERS.items():
         if peer in used:
             print(f"CPU time of {name} over {peer}: {used[name] / used[peer]:.2f}")
+
+
+def latency(url: str) -> None:
+    """Times each acquire of one thread, from the call until the lock is held."""
+    client = tenure.Client()
+    locks: dict[str, Callable[[], contextlib.AbstractContextManager[object]]]
+    locks = {"tenure.Client": lambda: client.lock("latency")}
+    with contextlib.ExitStack() as stack:
+        if has_redis():
+            port = stack.enter_context(redis_server())
+            other = importlib.import_module("redis").Redis("127.0.0.1", port)
+            locks["redis-py"] = lambda: other.lock("latency", timeout=30)
+        waits: dict[str, list[float]] = {name: [] for name in locks}
+        for _ in range(ROUNDS + 1):
+            for name, lock in locks.items():
+                for _ in range(CYCLES):
+                    began = time.perf_counter()
+                    with lock():
+                        waits[name].append((time.perf_counter() - began) * 1000)
+    for name, times in waits.items():
+        percentiles = statistics.quantiles(times[CYCLES:], n=100)  # the first round warms up
+        print(f"{name}: acquire p50 {percentiles[49]:.3f} ms, p99 {percentiles[98]:.3f} ms")
 
 
 def idle(url: str) -> None:
@@ -261,7 +294,7 @@ def main() -> None:
             return against(commit, program)
     files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(files[0], 2 * WAITERS), files[1]))
-    parts = {part.__name__: part for part in (cycles, idle, busy, waiting)}
+    parts = {part.__name__: part for part in (cycles, latency, idle, busy, waiting)}
     if unknown := set(sys.argv[1:]) - parts.keys():
         sys.exit(f"no benchmark {', '.join(unknown)}: there are {', '.join(parts)}")
     if os.path.isdir("/dev/shm"):  # Redis waits for no disk either
