@@ -6,6 +6,7 @@ use crate::run::coverage::Mark;
 use crate::scenario::SECOND;
 use crate::server::{index_of, node_id};
 use crate::workload::ZONE;
+use tenure_core::base::feature_level::Level;
 use tenure_core::config::{Change, Member, Role, SharedConfig};
 use tenure_core::machine::StateScope;
 
@@ -30,6 +31,11 @@ impl World {
     }
 
     fn check_requests_answered(&mut self) {
+        // Level 1 has no users, so their clients are refused again and again. A cluster may stay there while a
+        // server is down, as `check_final_level` verifies.
+        if self.plan.users > 0 && self.checkers.replay.level() == Level::FIRST {
+            return;
+        }
         for client in &self.clients {
             if let Some((request, began)) = client.oldest_open_request() {
                 let age = self.now.saturating_sub(began);
