@@ -1,6 +1,7 @@
 """The option `release_on_exit`. The conformance suite has the cases with signals and proxies."""
 
 import asyncio
+import contextlib
 import gc
 import http.server
 import queue
@@ -33,7 +34,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         answer = self.server.answers.pop(0)
         self.wfile.write(answer)
         if answer == ENDED:
-            self.connection.shutdown(socket.SHUT_WR)
+            # This fails if the client's reset has arrived already.
+            with contextlib.suppress(OSError):
+                self.connection.shutdown(socket.SHUT_WR)
             # After the client's FIN this socket would be closed, too, but without an error.
             until(lambda: not is_connected(self.connection))
             has_error = self.connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
