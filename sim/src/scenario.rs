@@ -17,6 +17,7 @@ mod members;
 mod processing_time;
 mod rights_changes;
 mod second_failures;
+mod serial_load;
 pub(crate) mod sign_in;
 mod snapshots;
 mod swarm;
@@ -140,6 +141,8 @@ pub enum Scenario {
     Administration,
     /// An earlier version has founded the cluster, and its servers are upgraded under the faults of another scenario.
     Upgrades,
+    /// Requests come one at a time, so that nodes wait for their syncs, while servers fail.
+    SerialLoad,
 }
 
 impl Scenario {
@@ -189,6 +192,7 @@ impl Scenario {
         ("sign-in", Self::SignIn),
         ("administration", Self::Administration),
         ("upgrades", Self::Upgrades),
+        ("serial-load", Self::SerialLoad),
     ];
 
     /// The scenario with this name.
@@ -531,6 +535,7 @@ impl Plan {
             Scenario::SecondFailures => plan.set_up_second_failures(&mut rand),
             Scenario::Backlog => plan.set_up_backlog(&mut rand),
             Scenario::LateRights => plan.set_up_late_rights(&mut rand),
+            Scenario::SerialLoad => plan.set_up_serial_load(&mut rand),
             Scenario::Outage => plan.set_up_outage(),
             Scenario::ColdFollower => plan.set_up_cold_follower(&mut rand),
             Scenario::FullDisks => plan.set_up_full_disks(&mut rand),

@@ -159,7 +159,7 @@ fn run_search(options: &SearchOptions) -> ExitCode {
 
 /// In a hunt one seed in so many also runs each of these scenarios. Turns of their own would give
 /// the seeds other scenarios, and the fixed seeds of `.ci/run` would miss rare marks.
-const EXTRA: [(Scenario, u64); 18] = [
+const EXTRA: [(Scenario, u64); 19] = [
     (Scenario::Work, 32),
     (Scenario::LateRequests, 32),
     (Scenario::History, 32),
@@ -179,6 +179,7 @@ const EXTRA: [(Scenario, u64); 18] = [
     (Scenario::SignIn, 32),
     (Scenario::Administration, 16),
     (Scenario::Upgrades, 16),
+    (Scenario::SerialLoad, 32),
 ];
 
 /// The scenario of the `index`-th seed of a hunt: every other seed runs the swarm, the rest take
