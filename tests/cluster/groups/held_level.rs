@@ -94,7 +94,7 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
         return;
     };
     let mut exported = String::new();
-    let groups = try_and_roll_back(release, "6", |groups| {
+    let mut groups = try_and_roll_back(release, "6", |groups| {
         for words in commands_of_level_6(groups) {
             groups.operate(HOME, &words);
         }
@@ -106,6 +106,14 @@ fn all_servers_of_all_groups_try_this_version_and_roll_back() {
     assert_eq!(groups.operate(HOME, &apply).0, "no changes\n");
     groups.operate(HOME, "release dev/1 --owner ann");
     groups.operate(HOME, "verify dev/1 --owner carol");
+
+    groups.operate(HOME, "acquire dev/1 --owner dan --ttl 1h --when-free");
+    groups.max_level = "";
+    let servers = 0..groups.servers.len();
+    servers.clone().for_each(|server| groups.upgrade(server));
+    servers.for_each(|server| groups.wait_for_latest_level(server));
+    groups.operate(HOME, "release dev/1 --owner carol");
+    groups.operate(HOME, "verify dev/1 --owner dan");
 }
 
 #[test]
