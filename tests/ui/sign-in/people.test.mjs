@@ -162,9 +162,8 @@ test("the manual's sign-out ends a person's key, who can then sign in again", as
   await signIn(page, "ann");
   await showsUser(page, "testers+ann@acme.example");
   await site.configure(example("When access ends", "sh"));
-  await button(page, "Sign in").click();
+  await signIn(page, "ann");
   await showsUser(page, "testers+ann@acme.example");
-  await page.close();
 });
 
 test("the provider's outage spares who is signed in, and the removal of the rule does not", async () => {
