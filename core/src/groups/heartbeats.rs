@@ -6,6 +6,7 @@ use super::tasks::TaskSet;
 use super::{Network, OwnNode, Superseded};
 use crate::base::ids::{ClusterId, ServerGroupId};
 use crate::base::time::HostTime;
+use crate::config::{Directory, ServerGroup};
 use crate::wire::groups::{GroupMessage, GroupRequest};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -22,13 +23,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Heartbeats {
     /// The last one from each cluster and HTTP address.
     latest: BTreeMap<(ClusterId, String), HostTime>,
-    listening_since: Option<HostTime>,
+    /// Since when this process knows each cluster. The silence of one that was just restored proves nothing.
+    listening_since: BTreeMap<ClusterId, HostTime>,
 }
 
 impl Heartbeats {
-    /// For how long this process has listened. That begins with the first call.
-    pub(super) fn listen(&mut self, now: HostTime) -> Duration {
-        now.since(*self.listening_since.get_or_insert(now))
+    /// Listens for the clusters of this directory, and for no others.
+    pub(super) fn listen_to_groups(&mut self, directory: &Directory, now: HostTime) {
+        let clusters = directory.groups().values().map(ServerGroup::cluster);
+        let since = |cluster| *self.listening_since.get(&cluster).unwrap_or(&now);
+        self.listening_since = clusters.map(|cluster| (cluster, since(cluster))).collect();
+    }
+
+    /// For how long this process has listened for a cluster. If it has not, it begins.
+    fn listen(&mut self, cluster: ClusterId, now: HostTime) -> Duration {
+        now.since(*self.listening_since.entry(cluster).or_insert(now))
     }
 
     pub(super) fn record(&mut self, cluster: ClusterId, http: String, now: HostTime) {
@@ -56,9 +65,9 @@ pub(super) async fn wait_for_silence(
     let until = node.now().plus(INTERVAL + LIFETIME);
     loop {
         let now = node.now();
-        let has_listened = node.with_state(|state| state.heartbeats.listen(now)) >= LIFETIME;
+        let listened = node.with_state(|state| state.heartbeats.listen(cluster, now));
         match recent_senders(node, cluster).pop() {
-            None if has_listened => return Ok(()),
+            None if listened >= LIFETIME => return Ok(()),
             Some(http) if now >= until => return Err(http),
             Some(_) | None => node.sleep(POLL_INTERVAL).await,
         }

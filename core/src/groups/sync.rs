@@ -215,13 +215,13 @@ async fn keep_in_sync(node: &impl OwnNode, id: ServerGroupId) -> Superseded {
 
 /// Follows all groups, each at its own pace.
 pub(super) async fn run(node: &impl OwnNode) -> Superseded {
-    let now = node.now();
-    node.with_state(|state| state.heartbeats.listen(now));
     let mut links = TaskSet::new();
     loop {
         let config = node.config();
         let change = config.shared().version().change;
         let directory = config.shared().directory();
+        let now = node.now();
+        node.with_state(|state| state.heartbeats.listen_to_groups(directory, now));
         for (id, group) in directory.groups() {
             if directory.is_running(*id) {
                 record_progress(node, *id, change, ChangeId::default());

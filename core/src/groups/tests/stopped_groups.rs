@@ -48,6 +48,22 @@ fn a_server_that_has_just_started_listens_before_it_gives_up_a_group() {
 }
 
 #[test]
+fn home_listens_for_a_restored_group_before_it_gives_it_up() {
+    let world = home_and_perth();
+    world.stop("perth");
+    world.run_seconds(20);
+    let home = world.server("home1");
+    let time_of_check = || {
+        let begin = home.now();
+        check_perth(&world, "home1").unwrap();
+        home.now().since(begin)
+    };
+    assert!(time_of_check() < Duration::from_secs(1));
+    home.change_groups(GroupChange::Restore(PERTH, RESTORED, member("restored", 1)));
+    assert!(time_of_check() > Duration::from_secs(1));
+}
+
+#[test]
 fn a_group_that_has_just_stopped_is_forgotten_unless_it_is_restored_meanwhile() {
     let world = home_and_perth();
     add_group(&world, "oslo", OSLO);
