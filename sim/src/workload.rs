@@ -304,6 +304,8 @@ pub struct Client {
     delay_rand: Rand,
     /// Draws for conversions.
     convert_rand: Rand,
+    /// For each undecided conversion to the same modes, its grant.
+    same_mode_conversions: Vec<Fence>,
     config_seen: ChangeId,
     home: usize,
     /// The highest position of the log in the answers that it has had.
@@ -370,6 +372,7 @@ impl Client {
             force_rand: Rand::nth_stream(seed, "taker", index),
             delay_rand: Rand::nth_stream(seed, "loser", index),
             convert_rand: Rand::nth_stream(seed, "converter", index),
+            same_mode_conversions: Vec::new(),
             config_seen: ChangeId::new(0),
             home,
             last_slot: Slot::new(0),

@@ -3,7 +3,8 @@
 //! it by then. A rate counts a grant for its period instead.
 //!
 //! The log does not tell whether a claim was served before or after a change of limits in the same
-//! entry. Then only what holds in both cases is checked. The limits at the time of an offer do not count.
+//! entry. Then only what holds in both cases is checked. The limits at the time of an offer do not count,
+//! except below level 4: there a limit that is added after the offer does not count the grant.
 
 use super::Violations;
 use super::lock_holders::LockChecker;
@@ -11,7 +12,7 @@ use crate::run::coverage::{Mark, Marks};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tenure_core::base::feature_level::Level;
-use tenure_core::base::ids::{Fence, ZoneId};
+use tenure_core::base::ids::{Fence, TicketId, ZoneId};
 use tenure_core::base::limits::PERMITS_MAX;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::{Answer, Event, Grant, LimitFull};
@@ -88,6 +89,8 @@ pub struct LimitChecker {
     versions: Vec<Rules>,
     /// The version with which the present entry began.
     entry_version: usize,
+    /// For each waiting claim that has had an offer, the version with which the entry of the last one began.
+    offer_versions: BTreeMap<TicketId, usize>,
     counted: BTreeMap<(ZoneId, Fence), CountedGrant>,
     /// The grants that a rate may still count, whether they have ended or not.
     recent: Vec<CountedGrant>,
@@ -100,6 +103,7 @@ impl Default for LimitChecker {
         Self {
             versions: vec![Rules::new()],
             entry_version: 0,
+            offer_versions: BTreeMap::new(),
             counted: BTreeMap::new(),
             recent: Vec::new(),
             known: BTreeSet::new(),
@@ -176,9 +180,18 @@ impl LimitChecker {
         self.recent.retain(|it| stamp.since(it.since) < RATE_MEMORY);
         let mut new = Vec::new();
         for event in events {
+            let mut first_version = self.entry_version;
+            if let Event::Offered { ticket } = event {
+                self.offer_versions.insert(*ticket, self.entry_version);
+            } else if let Event::Ended { ticket, .. } = event
+                && let Some(offer_version) = self.offer_versions.remove(ticket)
+                && level < Level::VERSION_0_3
+            {
+                first_version = offer_version;
+            }
             if let Event::Answered { answer, .. } | Event::Ended { answer, .. } = event
                 && let Answer::Granted(grant) = answer
-                && let Some(counted) = self.count_grant(grant, stamp)
+                && let Some(counted) = self.count_grant(grant, stamp, first_version)
             {
                 if locks.is_blocking(grant.zone, grant.fence, &counted.key) {
                     self.counted
@@ -217,9 +230,14 @@ impl LimitChecker {
         }
     }
 
-    /// A new grant, with the counters that it has by all versions of this entry. `None` if limits do
-    /// not concern it, or if it is counted already.
-    fn count_grant(&mut self, grant: &Grant, since: ClusterTime) -> Option<CountedGrant> {
+    /// A new grant, with the counters that it has by all versions from `first_version` on. `None` if
+    /// limits do not concern it, or if it is counted already.
+    fn count_grant(
+        &mut self,
+        grant: &Grant,
+        since: ClusterTime,
+        first_version: usize,
+    ) -> Option<CountedGrant> {
         let mut keys = grant.parts.iter().map(|part| &part.key);
         let key = keys.find(|key| key.kind() != KeyKind::Plain)?;
         if !self.known.insert((grant.zone, grant.fence)) {
@@ -231,7 +249,7 @@ impl LimitChecker {
             _ => None,
         });
         let mut common = counters_for(self.current_limits(), &pairs);
-        for rules in &self.versions[self.entry_version..] {
+        for rules in &self.versions[first_version..] {
             let then = counters_for(rules, &pairs);
             common.retain(|counter| then.contains(counter));
         }

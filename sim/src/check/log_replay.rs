@@ -573,7 +573,7 @@ impl LogReplay {
                 self.queue_order
                     .on_granted_at_once(command.zone, &got, case.stamp, errors);
                 marks.hit_if(grant.parts.count() > 1, Mark::ClaimOfMany);
-                self.on_request_granted(command, grant, errors, marks);
+                self.on_request_granted(command, &[], grant, errors, marks);
                 self.on_granted(grant, true, beliefs, errors);
             }
             (Answer::Granted(grant), Operation::Adopt { fence, .. }) => {
@@ -668,21 +668,26 @@ impl LogReplay {
     fn on_request_granted(
         &mut self,
         command: &Command,
+        queued_candidates: &[Part],
         grant: &Grant,
         errors: &mut Violations,
         marks: &mut Marks,
     ) {
         if let Operation::Acquire(acquire) = &command.operation {
-            // With a selector, the permission counts for the devices of the grant.
-            let narrowed = acquire.pool.is_some().then(|| Command {
-                operation: Operation::Acquire(narrow_to_grant(acquire, grant)),
+            // With a selector, the permission counts for the devices of the grant. A claim for any that
+            // has waited no longer names the locks that its owner held at its arrival.
+            let mut remaining = acquire.clone();
+            if acquire.pool.is_some() {
+                remaining = narrow_to_grant(acquire, grant);
+            } else if let Ok(parts) = LockSet::new(queued_candidates.to_vec()) {
+                remaining.parts = parts;
+            }
+            let remaining = Command {
+                operation: Operation::Acquire(remaining),
                 ..command.clone()
-            });
-            self.rights.check_claim_still_allowed(
-                self.stamp,
-                narrowed.as_ref().unwrap_or(command),
-                errors,
-            );
+            };
+            self.rights
+                .check_claim_still_allowed(self.stamp, &remaining, errors);
             self.on_devices_granted(acquire, grant, marks);
             self.bookings.on_granted(command, grant, errors);
             self.check_grant_tolerates_taints(acquire, grant, errors);

@@ -1,11 +1,13 @@
 //! A request takes effect within `REQUEST_TIMEOUT` of agreed time, or never. The time counts from
-//! its sending if its client dated it, and otherwise from its arrival at a server.
+//! its sending if its client dated it, and otherwise from its arrival at a server. Level 1, at which
+//! every cluster begins, has no such deadline.
 
 use super::Violations;
 use super::not_applied_replies::{ReceivedRequest, RequestIdentity};
 use crate::Nanos;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId};
 use tenure_core::base::limits::REQUEST_TIMEOUT;
 use tenure_core::base::time::ClusterTime;
@@ -36,14 +38,16 @@ pub struct DeadlineChecker {
     /// The stamps of the chosen entries, with the true time by which each was proposed.
     chosen: Vec<(Nanos, ClusterTime)>,
     applied: BTreeSet<RequestIdentity>,
+    received_at_level_1: BTreeSet<ReceivedRequest>,
 }
 
 impl DeadlineChecker {
-    /// A server received a request.
+    /// A server that is at `level` received a request.
     pub fn on_request(
         &mut self,
         node: NodeId,
         boot: Boot,
+        level: Level,
         request: &Request,
         sent: Nanos,
         arrived: Nanos,
@@ -51,7 +55,11 @@ impl DeadlineChecker {
         let is_dated = is_timed_from_sending(request);
         let begin = if is_dated { sent } else { arrived };
         if let Some(name) = RequestIdentity::of_request(request) {
-            let latest = self.begins.entry((node, boot, name)).or_default();
+            let received = (node, boot, name);
+            if level < Level::IN_TIME {
+                self.received_at_level_1.insert(received.clone());
+            }
+            let latest = self.begins.entry(received).or_default();
             *latest = begin.max(*latest);
         }
     }
@@ -81,9 +89,12 @@ impl DeadlineChecker {
             return;
         };
         let CommandId { node, boot, .. } = command.command_id;
-        let begin = self.begins.get(&(node, boot, name.clone()));
+        let received = (node, boot, name.clone());
+        let begin = self.begins.get(&received);
+        let is_of_level_1 = command.validity.until == ClusterTime::MAX
+            && self.received_at_level_1.contains(&received);
         // A server with a wrong clock cannot tell for how long it has had a request.
-        let is_checked = self.applied.insert(name) && errors.clock_slack == 0;
+        let is_checked = self.applied.insert(name) && errors.clock_slack == 0 && !is_of_level_1;
         let Some(begin) = begin.filter(|_| is_checked) else {
             return;
         };

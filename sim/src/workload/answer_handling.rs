@@ -250,6 +250,8 @@ impl Client {
         self.record_answer_as_calls(&op, answer, scene);
         if let OpKind::Convert(change) = &op.kind {
             self.on_converted(change, answer, token, op.first_sent, scene);
+        } else if let OpKind::ConvertToSame(fence) = op.kind {
+            self.on_converted_to_same(fence);
         }
         let errors = &mut scene.checkers.errors;
         errors.check(
@@ -323,7 +325,7 @@ impl Client {
                     self.record_call(&part.key, op, outcome, scene);
                 }
             }
-            (Answer::Converted { .. }, _) if matches!(op.kind, OpKind::ConvertToSame) => {}
+            (Answer::Converted { .. }, _) if matches!(op.kind, OpKind::ConvertToSame(_)) => {}
             (Answer::Converted { fence }, ClientRequest::Convert(convert)) => {
                 for part in convert.parts.iter() {
                     let fence = *fence;

@@ -72,6 +72,10 @@ impl Client {
         let Some((mode, is_less)) = self.random_other_mode(part.mode).filter(|_| !closing) else {
             return false;
         };
+        // A late conversion to the present mode would undo this one, under another fencing token.
+        if is_less && self.same_mode_conversions.contains(&self.held[at].fence) {
+            return false;
+        }
         let part = Part { mode, ..part };
         let waits = !is_less && self.convert_rand.chance(WAIT_PPM);
         let wait_ms = if waits {
@@ -116,8 +120,16 @@ impl Client {
             wait_ms: 0,
         });
         let name = self.next_identity();
-        self.start_operation(OpKind::ConvertToSame, name, request, scene);
+        self.same_mode_conversions.push(held.fence);
+        self.start_operation(OpKind::ConvertToSame(held.fence), name, request, scene);
         true
+    }
+
+    pub(super) fn on_converted_to_same(&mut self, fence: Fence) {
+        let conversions = &mut self.same_mode_conversions;
+        if let Some(at) = conversions.iter().position(|other| *other == fence) {
+            conversions.swap_remove(at);
+        }
     }
 
     /// Another mode or number of permits, and whether it is weaker.

@@ -56,8 +56,8 @@ pub(super) enum OpKind {
     Watch(EventQuery),
     /// The command of the dry run.
     DryRun(Box<Command>),
-    /// A conversion to the modes that the client has already.
-    ConvertToSame,
+    /// A conversion of this grant to the modes that it has already.
+    ConvertToSame(Fence),
     Forge,
     Force,
     Kill,

@@ -115,9 +115,15 @@ impl World {
                 .on_request(node_id(server), process.boot, tag, &request);
             let has_waited_here = request.timing.arrived.is_some();
             let arrived = if has_waited_here { sent } else { self.now };
-            history
-                .deadlines
-                .on_request(node_id(server), process.boot, &request, sent, arrived);
+            let level = view.machine.level();
+            history.deadlines.on_request(
+                node_id(server),
+                process.boot,
+                level,
+                &request,
+                sent,
+                arrived,
+            );
             if !has_waited_here {
                 request.timing.arrived = Some(self.servers[server].clock.read(self.now));
             }

@@ -137,8 +137,14 @@ impl LogReplay {
     }
 }
 
-/// Whether an answer is the logged one, perhaps without the names of some holders of permits.
+/// Whether an answer is the logged one, perhaps without what its user may not see: the names of some
+/// holders of permits, or the steps of a deadlock after the first.
 fn is_told_as(logged: &Answer, told: &Answer) -> bool {
+    if let Answer::Refused(Refusal::Deadlock { by: cycle }) = logged
+        && let Answer::Refused(Refusal::Deadlock { by: shown }) = told
+    {
+        return shown == cycle || cycle.get(..1) == Some(shown);
+    }
     let mut expected = logged.clone();
     if let Answer::Refused(Refusal::Limited { by, .. } | Refusal::WaitTimeout { by }) =
         &mut expected

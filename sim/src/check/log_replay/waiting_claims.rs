@@ -91,7 +91,13 @@ impl LogReplay {
                 let arrived = claim.as_ref().map(|it| it.arrived);
                 if let Some(claim) = claim {
                     marks.hit_if(claim.wanted_count() > 1, Mark::CountGrantedAfterWait);
-                    self.on_request_granted(&claim.command, grant, errors, marks);
+                    self.on_request_granted(
+                        &claim.command,
+                        &claim.candidates,
+                        grant,
+                        errors,
+                        marks,
+                    );
                     errors.check(
                         is_granted_as_requested(&claim, &grant.parts),
                         "a grant is what was asked for",
