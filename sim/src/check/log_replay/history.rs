@@ -20,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::TimeOfDay;
 use tenure_core::protocol::answer::Event;
-use tenure_core::protocol::command::{Command, CommandId};
+use tenure_core::protocol::command::{Cause, Command, CommandId};
 use tenure_core::protocol::key::{Key, is_limit_counter};
 use tenure_core::protocol::lock_set::LockSet;
 use tenure_history::{Period, Statistics};
@@ -53,6 +53,8 @@ pub(super) struct PastLedger {
     users: BTreeMap<Fence, Bytes>,
     /// The grants that were released before their minimum time.
     pub(super) minimum_times: BTreeSet<Fence>,
+    /// The causes of the sessions that were killed below level 4, whose snapshots have no room for them.
+    pub(super) unsaved_kill_causes: Vec<Cause>,
     holds: Intervals<(Key, Fence)>,
     taints: Intervals<Closure>,
     delays: Intervals<Closure>,

@@ -4,9 +4,22 @@ use crate::check::Violations;
 use crate::check::log_replay::LogReplay;
 use crate::workload::ZONE;
 use tenure_core::config::PermittedLocks;
-use tenure_core::query::{EventId, EventPage, EventQuery, LockEvent, list_lock_events};
+use tenure_core::protocol::answer::Event;
+use tenure_core::protocol::command::Cause;
+use tenure_core::query::{
+    EventId, EventPage, EventQuery, LockEvent, LockEventKind, list_lock_events,
+};
 
 impl LogReplay {
+    /// A server that restarts while the locks of such a session are freed cannot tell who killed it.
+    pub(in crate::check::log_replay) fn record_unsaved_kill_causes(&mut self, events: &[Event]) {
+        for event in events {
+            if let Event::SessionKilled { cause, .. } = event {
+                self.past.unsaved_kill_causes.push(cause.clone());
+            }
+        }
+    }
+
     /// A client got a page of the history of some locks.
     pub fn check_event_page(&self, query: &EventQuery, page: &EventPage, errors: &mut Violations) {
         let query_after = query.after.unwrap_or_default();
@@ -38,7 +51,15 @@ impl LogReplay {
             return;
         }
         let truth = truth.transitions.into_iter();
-        let truth: Vec<LockEvent> = truth.filter(|one| one.moment <= page.upto).collect();
+        let mut truth: Vec<LockEvent> = truth.filter(|one| one.moment <= page.upto).collect();
+        for (event, told) in truth.iter_mut().zip(&page.transitions) {
+            let is_unsaved = |cause: &mut Cause| self.past.unsaved_kill_causes.contains(cause);
+            if told.cause.is_none()
+                && matches!(told.what, LockEventKind::Killed | LockEventKind::Left)
+            {
+                event.cause.take_if(is_unsaved);
+            }
+        }
         errors.check(
             truth == page.transitions,
             "what is told of the past is all that happened",
