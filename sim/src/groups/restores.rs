@@ -325,8 +325,13 @@ async fn restore_home(host: &Host, backup: &Backup, genesis: &SharedConfig) -> O
     }
 }
 
+/// Once the faults have ended, the operator follows the advice to name a server that runs.
 fn any_address_of(sim: &Simulation, cluster: ClusterId) -> String {
-    let servers = sim.world().servers_of(cluster);
+    let mut servers = sim.world().servers_of(cluster);
+    let is_running = |server: &usize| !sim.world().servers[*server].is_stopped_for_good;
+    if !sim.world().has_faults() && servers.iter().any(is_running) {
+        servers.retain(is_running);
+    }
     sim.choose(&servers)
         .expect("a cluster has servers")
         .to_string()

@@ -1,6 +1,6 @@
 //! A client that names owners in its claims, and releases by its owner what it has lost track of.
 
-use super::operation::OpKind;
+use super::operation::{Op, OpKind};
 use super::pools::LONG_LEASE;
 use super::{Client, ClientContext, RequestNaming, ZONE};
 use crate::check::log_replay::Owner;
@@ -86,7 +86,12 @@ impl Client {
         let found = proof.map(|it| it.fence);
         let replay = &checkers.replay;
         replay.check_owner_lookup(slot, &owner, &key, found, &mut checkers.errors);
-        let is_forgotten = owner.name != COMMON_OWNER && !self.is_holding_or_claiming(&key);
+        // A claim for a pool can get a device that it has not named.
+        let is_for_pool =
+            |op: &Op| matches!(&op.kind, OpKind::Acquire(claim) if claim.pool.is_some());
+        let is_forgotten = owner.name != COMMON_OWNER
+            && !self.is_holding_or_claiming(&key)
+            && !self.ops.values().any(is_for_pool);
         if let Some(proof) = proof.filter(|_| is_forgotten) {
             scene.marks.hit(Mark::ReleasedByOwner);
             self.release_without_belief(proof.clone(), scene);
