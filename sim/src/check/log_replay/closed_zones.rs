@@ -132,7 +132,7 @@ impl LogReplay {
         });
     }
 
-    fn is_ticket_zone_frozen(&self, ticket: TicketId) -> bool {
+    pub(super) fn is_ticket_zone_frozen(&self, ticket: TicketId) -> bool {
         let claim = self.tickets.get(&ticket);
         claim.is_some_and(|claim| self.closed.access(claim.command.zone) == Access::Frozen)
     }

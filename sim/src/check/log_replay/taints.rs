@@ -257,6 +257,12 @@ impl LogReplay {
             return;
         }
         for ticket in self.taints.claims.keys() {
+            let is_booking = self.tickets[ticket]
+                .acquire()
+                .is_some_and(|claim| claim.detached);
+            if is_booking && self.is_ticket_zone_frozen(*ticket) {
+                continue; // it waits until the zone opens
+            }
             errors.check(
                 !self.is_returned_and_waiting(*ticket) || !self.has_free_locks(*ticket),
                 "a claim is served after its taint is removed",
