@@ -307,7 +307,34 @@ fn a_reader_that_lacks_devices_waits_for_one_that_its_owner_gives_away() {
         |fence, _| handover::release_at_least("d/1", fence, 500),
     ];
     for give_away in ways {
-        let mut world = World::with_phones(&["d/1", "d/2"], &["*"]);
+        let mut lab = ReaderWithoutDevices::at(Level::LATEST);
+        lab.world.settle_after(give_away(lab.fence, lab.writer));
+        assert!(lab.is_reader_waiting());
+    }
+}
+
+#[test]
+fn below_level_7_a_reader_misses_a_device_that_its_owner_transfers_until_the_level_rises() {
+    let mut lab = ReaderWithoutDevices::at(Level::VERSION_0_5);
+    lab.world
+        .settle_after(transfer("d/1", lab.fence, lab.writer));
+    assert!(!lab.is_reader_waiting());
+    lab.world.lead(Fence::new(1 << 21), Level::LATEST);
+    lab.world.advance(0);
+    assert!(lab.is_reader_waiting());
+}
+
+/// Bob holds the only phone, `d/1`. A writer waits for it, and a reader of Bob's waits for any phone.
+struct ReaderWithoutDevices {
+    world: World,
+    fence: Fence,
+    writer: TicketId,
+    reader: TicketId,
+}
+
+impl ReaderWithoutDevices {
+    fn at(level: Level) -> Self {
+        let mut world = World::with_phones_at(level, &["d/1", "d/2"], &["*"]);
         let as_bob = |claim| changed(claim, |claim| claim.owner = Some("bob".into()));
         let fence = world.granted(NONE, as_bob(lease("d/1"))).fence;
         let writer = world
@@ -318,17 +345,20 @@ fn a_reader_that_lacks_devices_waits_for_one_that_its_owner_gives_away() {
             claim.parts = parts(&[("d/2", Shared)])
         });
         let reader = world.queued(NONE, as_bob(reader)).0;
-        let is_waiting = |world: &World| {
-            world
-                .inspect("d/1")
-                .waiters
-                .iter()
-                .any(|waiter| waiter.ticket == reader)
-        };
         world.settle_after(label("d/2", "kind=tablet"));
-        assert!(!is_waiting(&world));
-        world.settle_after(give_away(fence, writer));
-        assert!(is_waiting(&world));
+        let lab = Self {
+            world,
+            fence,
+            writer,
+            reader,
+        };
+        assert!(!lab.is_reader_waiting());
+        lab
+    }
+
+    fn is_reader_waiting(&self) -> bool {
+        let waiters = self.world.inspect("d/1").waiters;
+        waiters.iter().any(|waiter| waiter.ticket == self.reader)
     }
 }
 

@@ -1,9 +1,10 @@
 //! Invariants of the claims for pools.
 
+use crate::base::feature_level::Level;
 use crate::machine::Machine;
 use crate::machine::integrity::audit::{AuditResult, ensure};
 use crate::machine::store::Devices;
-use crate::machine::store::records::Ticket;
+use crate::machine::store::records::{LockMetadata, Ticket};
 use crate::protocol::command::Mode;
 use core::ops::Bound::Unbounded;
 
@@ -55,15 +56,27 @@ impl Machine {
                 lock.is_none_or(|lock| self.is_first_in_queue(turn, lock))
             });
             for at in next.into_iter().chain(self.claims_short_of(device)) {
+                let ticket = self.tickets.at(at);
                 let is_candidate = self
-                    .requested_lock_keys(self.tickets.at(at))
+                    .requested_lock_keys(ticket)
                     .any(|key| *key == *device.key);
                 ensure(
-                    is_candidate,
+                    is_candidate || self.may_have_missed_handover(ticket, device),
                     "a claim for a pool waits for each device that it needs",
                 )?;
             }
         }
         Ok(())
+    }
+
+    /// Below level 7, a claim does not notice that its owner has given a device to another holder, until that
+    /// one releases it. See [`Machine::on_owner_leaving_grant`].
+    fn may_have_missed_handover(&self, ticket: &Ticket, device: &LockMetadata) -> bool {
+        let lock = self.locks.find(device.zone, &device.key);
+        self.level < Level::VERSION_0_6
+            && ticket
+                .pool_class()
+                .is_some_and(|class| !class.owner.is_empty())
+            && !self.admits_mode(lock, Mode::Exclusive)
     }
 }
