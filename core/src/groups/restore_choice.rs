@@ -1,4 +1,12 @@
-//! Chooses among the restores: of a cluster without groups, of home, and of another group.
+//! Chooses how to restore a backup, from the group that it belongs to and the operator's options.
+//!
+//! Zones can be spread over *groups*, each a cluster with its own log. The first group, *home*, manages
+//! users and zone settings for all of them (`docs/operate/groups.md`). There are three procedures:
+//!
+//! - Without `--join` and `--forget`, the result is a cluster without groups. If the backup comes from
+//!   a group, the operator must confirm this with `--alone`.
+//! - Otherwise, a backup of home is updated with what the running groups know.
+//! - A backup of any other group is restored as a new cluster, which home records in place of the old.
 
 use super::Network;
 use super::restorer::{check_restored_home, register_restored_group, restore_home};
@@ -31,7 +39,11 @@ pub struct RestoreAttempt {
 }
 
 impl RestoreAttempt {
-    /// Takes the configuration of the backup, and the operator's `--join`, `--forget` and `--alone`.
+    /// Takes the configuration of the backup, and the operator's options:
+    ///
+    /// - `join` (`--join`): addresses of servers in groups that still run.
+    /// - `forget` (`--forget`): names of lost groups, for which a restore of home does not wait.
+    /// - `is_alone` (`--alone`): whether a group's backup may become a cluster without groups.
     pub fn new(backup: ConfigAt, join: &[String], forget: &[String], is_alone: bool) -> Self {
         Self {
             home: HomeRestore::new(backup.clone(), forget.to_vec()),
@@ -54,14 +66,18 @@ impl RestoreAttempt {
         self.home.unanswered_groups()
     }
 
-    /// Returns the first state of the new cluster `genesis`. `build` makes it from the backup, for one of
-    /// the groups in the given configuration, or without groups.
+    /// Runs the restore, and returns the first state of the new cluster. It waits until the groups that
+    /// it must ask have answered. `genesis` is the new cluster's initial configuration.
+    ///
+    /// `build` makes the state from the backup. It gets the configuration of the restored group, or
+    /// `None` for a cluster without groups.
     pub async fn run<E: From<RestoreRefusal>>(
         &mut self,
         network: &impl Network,
         genesis: &SharedConfig,
         build: impl FnOnce(Option<SharedConfig>) -> Result<Machine, E>,
     ) -> Result<Machine, E> {
+        // The directory lists the groups. It is empty in a cluster without groups.
         let directory = self.backup.0.directory();
         let forgets = !self.home.forgotten().is_empty();
         if self.join.is_empty() && !forgets {
@@ -83,7 +99,7 @@ impl RestoreAttempt {
             let reason = "--forget is for a backup of home: restore that first, and then this one with --join";
             return Err(RestoreRefusal(reason.into()).into());
         }
-        // Home must not record a cluster that then fails to start.
+        // Build the state first: home must not record a cluster that then fails to start.
         let state = build(Some(self.backup.0.for_restored_group(genesis.cluster())))?;
         let registered =
             register_restored_group(network, &self.backup, genesis, &self.join, self.max_level)

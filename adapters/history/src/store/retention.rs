@@ -1,5 +1,13 @@
-//! Deletes whole segments: those that are too old, and then the oldest of the largest zone. So a zone
-//! with many events evicts only its own. `archive.rs` does the same for the users of a zone.
+//! Keeps the history within its limits by deleting whole segments (files of events), in three ways:
+//!
+//! - *Expiry* deletes segments that are older than `history_age`.
+//! - *Eviction* frees disk space that the consensus log needs (`DiskSpace`).
+//! - *Trimming* keeps the history within `history_size`, or within a lower size if the disk is filling
+//!   up. It first copies some records to the zone's archive (`archive.rs`): those of users with few
+//!   events to `spared`, and later only the changes of the configuration to `changes`.
+//!
+//! Eviction and trimming take from the largest zone, so a busy zone displaces only its own events.
+//! A `ZoneLog` lists one zone's segments and its *gaps*: ranges of entries whose events are missing.
 
 use super::Store;
 use crate::format::summary::Summary;
@@ -11,9 +19,9 @@ use tenure_core::config::Retention;
 use tenure_core::protocol::history_record::LogPoint;
 
 pub(super) const SEGMENT_BYTES_MAX: u64 = 4 << 20;
-/// A segment has at most about this part of `history_size`, and covers this part of `history_age`.
+/// Dividing `history_size` and `history_age` by this gives the approximate limits of one segment.
 pub(super) const SEGMENTS_MIN: u64 = 16;
-/// One call deletes at most about this much for its size, since it has to read it.
+/// One call of `enforce_retention` stops trimming after this many bytes, because trimming reads them.
 const TRIM_BYTES_MAX: u64 = 4 * SEGMENT_BYTES_MAX;
 /// How far two working clocks may differ.
 pub(crate) const CLOCK_ERROR_MAX: Duration = Duration::from_secs(60);
@@ -30,14 +38,15 @@ const fn segment_duration(retention: Retention) -> Duration {
 }
 
 impl Store {
-    /// Deletes what exceeds the limits of age and size, or takes room that the log may need.
-    /// Files go before the manifest is written, which a full disk would not allow otherwise.
+    /// Expires, evicts and trims segments, in that order. Files are deleted before the manifest (the
+    /// list of segments) is written, because a full disk would otherwise have no room for it.
     pub fn enforce_retention(&mut self, now: TimeOfDay) {
         let before = self.bytes();
         self.delete_expired(now);
         if let Ok(room) = self.files.room() {
             self.space.update(room, self.bytes());
         }
+        // What the settings alone would keep. Any loss below this size is due to lack of disk space.
         let within_limits = self.bytes().min(self.manifest.retention.bytes);
         while self.space.is_needed_by_log() && self.evict_oldest_segment() {}
         let mut trimmed = 0;
@@ -64,8 +73,10 @@ impl Store {
         largest.map(|(zone, _)| *zone)
     }
 
-    /// Deletes for lack of room. That leaves a gap, which is filled when there is room again. Returns
-    /// false if the history would become smaller than the disk requires.
+    /// Deletes the largest zone's oldest `spared` segment, or else its oldest regular one. A regular
+    /// segment leaves a gap, which is filled from other servers when there is room again. Returns
+    /// false if there is no such segment, or if deleting it would shrink the history below
+    /// `shrink_to`.
     fn evict_oldest_segment(&mut self) -> bool {
         let Some(zone) = self.largest_zone() else {
             return false;
@@ -90,6 +101,7 @@ impl Store {
         true
     }
 
+    /// Deletes the files of the segments that `remove` takes out of the zone's list.
     pub(super) fn delete_segments(
         &mut self,
         zone: ZoneId,
@@ -100,9 +112,12 @@ impl Store {
         self.is_dirty = true;
     }
 
+    /// Deletes the segments that are older than `history_age`, or all if the history is turned off. If
+    /// nothing expires in a zone that has too many gaps, its history is cut after the excess gaps.
     fn delete_expired(&mut self, now: TimeOfDay) {
         let retention = self.manifest.retention;
         let through = self.manifest.through;
+        // Events that are still in memory can expire only after they are written to a segment.
         let overdue = now.minus(segment_duration(retention));
         let is_overdue = |summary: Summary| summary.times.min < overdue;
         if !retention.keeps_history() {
@@ -137,8 +152,9 @@ impl Store {
     }
 }
 
-/// The end of the first segments and gaps that are all older than `oldest_kept`. A segment from far in
-/// the future has the time of a wrong clock, and expires with those after it.
+/// The point through which a zone's history has expired: the last end of a segment or gap that is
+/// older than `oldest_kept` and precedes the first segment to keep. A segment dated far in the future
+/// comes from a wrong clock, so it does not count as one to keep, and expires with those after it.
 fn last_expired_entry(log: &ZoneLog, oldest_kept: TimeOfDay, now: TimeOfDay) -> Option<LogPoint> {
     let ends = log
         .segments()

@@ -23,7 +23,9 @@ use crate::protocol::lock_event::LockEventKind;
 use alloc::vec::Vec;
 
 impl Machine {
-    /// Ends a grant and serves this ticket before all others.
+    /// Ends the grant with this `fence`, and gives its lock to the ticket `to`, ahead of the queue.
+    /// The ticket is granted at once if it needs no offer. Otherwise its locks are reserved until
+    /// its server confirms that the client is still there.
     pub(in crate::machine) fn transfer_grant(
         &mut self,
         zone: ZoneId,
@@ -33,9 +35,11 @@ impl Machine {
     ) -> Result<Answer, Refusal> {
         self.refresh_and_find_lock(zone, key);
         let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
+        // A claim for any of several locks leaves the queues of those that it does not get.
         self.narrow_ticket(ticket, Some(grant));
         if self.tickets.at(ticket).is_blocked_by_taint() {
-            // Only a long lease has set it aside.
+            // `plan_transfer` has ruled out taints. This flag also sets aside a claim that waits
+            // behind a long lease (`pool/long_lease.rs`), which does not prevent a transfer.
             self.update_and_requeue_ticket(ticket, |waiting| waiting.set_blocked_by_taint(false));
         }
         self.record_explained_grant_event(
@@ -51,12 +55,23 @@ impl Machine {
         } else {
             self.events.push(Event::Offered { ticket: to });
         }
+        // Other waiters may get what the old grant held and the ticket does not take.
         self.budget.allow_at_least_one_lock();
         self.serve_marked_locks(false);
         Ok(Answer::Transferred { fence, to })
     }
 
-    /// Returns the grant and the ticket if the lock can be transferred.
+    /// Checks a transfer without changing anything, and returns the grant and the ticket. It
+    /// requires:
+    ///
+    /// 1. The grant is live, entered only once, and neither revoked nor being converted. Its zone
+    ///    is not frozen.
+    /// 2. The ticket waits for at least one lock of the grant, has no offer yet, and is neither a
+    ///    conversion nor an indirect claim. Its user still has the permission.
+    /// 3. Nothing bars the ticket from its locks, such as a taint that it does not tolerate, or
+    ///    another grant of its owner or re-entrant session.
+    /// 4. Once the grant ends, the ticket can take all its locks, or enough of them in a claim for
+    ///    any. It skips the queue only for the locks of the grant.
     pub(in crate::machine) fn plan_transfer(
         &self,
         zone: ZoneId,
@@ -82,6 +97,7 @@ impl Machine {
         let ticket = self.tickets.at(ticket_at);
         let waits =
             self.is_ticket_alive(ticket) && !ticket.offered && ticket.converted_grant().is_none();
+        // Only an indirect claim has `requested_locks`. If they include `key`, it asked for limits.
         let has_limits = ticket
             .requested_locks()
             .is_some_and(|requested| requested.iter().any(|part| part.key == *key));
@@ -90,6 +106,8 @@ impl Machine {
         }
         let waits = waits && ticket.requested_locks().is_none(); // its limits would not be checked
         let waits = waits && !self.has_lost_right(ticket);
+        // `held_mode` is the old grant's mode on each lock that it passes on, and `None` on the
+        // others.
         let passed = |claimed: ClaimedLock| ClaimedLock {
             held_mode: self.grants.packed_mode_of(grant, claimed.lock),
             ..claimed

@@ -1,5 +1,17 @@
-//! The number of every command, with those that `protocol/schema.rs` defines. `docs/internals/wire.md` has a
-//! row for each, and a test compares.
+//! The 16-bit numbers (opcodes) of the commands in the native protocol.
+//!
+//! A message is a sequence of commands. A command with a parameter sets a *register*: one field of the message, such
+//! as `TTL_MS`. A command without a parameter, such as `SET_LOCK`, acts on the registers that are set. It then clears
+//! them, except for those marked "Stays" below.
+//!
+//! The top four bits of a number determine the parameter:
+//!
+//! - 0 to 6: a value of 1, 2, 4, 8, 16, 32 or 64 bytes.
+//! - 8 to 11: a string, after its length in 1, 2, 4 or 8 bytes.
+//! - Otherwise: none.
+//!
+//! `schema!` adds the commands of `protocol/schema.rs` to the list below, and passes the whole list to `commands!`,
+//! which defines a constant for each. A test checks that `docs/internals/wire.md` has a matching row for each.
 
 use crate::base::limits::{
     HOLDER_BYTES_MAX, KEY_BYTES_MAX, NAME_BYTES_MAX, OWNER_BYTES_MAX, TAGS_BYTES_MAX,
@@ -465,6 +477,7 @@ pub const fn text_bytes_max(number: u16) -> usize {
         LABELS | TAINTS | PREFIX_TAINTS | TOLERATES | NEW_TAGS | OLD_TAGS | POOL_TOLERATES => {
             TAGS_BYTES_MAX
         }
+        // The top four bits give the size of the string's length field: one byte for 8, and two for 9.
         _ => match number >> 12 {
             8 => 255,
             9 => NAME_BYTES_MAX,
