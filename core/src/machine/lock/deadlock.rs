@@ -247,7 +247,7 @@ impl Machine {
                 parent: Some(from),
             };
             // It will have its old turn again, so it does not wait for the claims that pass it meanwhile.
-            if ticket.is_blocked_by_taint() {
+            if ticket.lacks_usable_locks() {
                 edge.queue_key = ticket.queue_key_when_connected();
                 edge.predecessor = self.queue_predecessor(edge.queue_key, claimed);
             }

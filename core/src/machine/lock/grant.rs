@@ -44,7 +44,7 @@ pub(in crate::machine) struct GrantTerms {
 pub(in crate::machine) struct ClaimedLock {
     pub(in crate::machine) lock: Ref<Lock>,
     pub(in crate::machine) packed_mode: PackedMode,
-    /// The present mode, if a grant is being converted.
+    /// The mode of the grant that this claim replaces, in a conversion or a transfer.
     pub(in crate::machine) held_mode: Option<PackedMode>,
 }
 

@@ -41,7 +41,7 @@ const NO_PASS: TicketId = TicketId::new(u64::MAX);
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(in crate::machine) struct TicketTaints {
     pub(in crate::machine) tolerated: Tags,
-    /// Whether the claim is set aside until a taint is removed.
+    /// See [`Ticket::lacks_usable_locks`].
     pub(in crate::machine) is_blocked: bool,
     /// The tainted locks whose queues a claim for any has left or never joined, ordered by key.
     pub(in crate::machine) skipped_locks: Vec<Part>,
@@ -60,17 +60,18 @@ pub(in crate::machine) struct TaintReview {
 }
 
 impl Ticket {
-    /// Whether the claim is set aside until a taint is removed.
-    pub(in crate::machine) fn is_blocked_by_taint(&self) -> bool {
+    /// Whether the claim is set aside because it cannot use enough of its locks. Taints cause that,
+    /// and for a claim for a pool also long leases and the rules in `pool/eligibility.rs`.
+    pub(in crate::machine) fn lacks_usable_locks(&self) -> bool {
         self.taints.as_ref().is_some_and(|taints| taints.is_blocked)
     }
 
-    /// Whether all other claims go first, because of a taint or because its client is away.
+    /// Whether all other claims go first, because it lacks usable locks or its client is away.
     pub(in crate::machine) fn is_set_aside(&self) -> bool {
-        self.is_passed_over() || self.is_blocked_by_taint()
+        self.is_passed_over() || self.lacks_usable_locks()
     }
 
-    pub(super) fn set_blocked_by_taint(&mut self, is_blocked: bool) {
+    pub(super) fn set_lacks_usable_locks(&mut self, is_blocked: bool) {
         if let Some(taints) = &mut self.taints {
             taints.is_blocked = is_blocked;
         }
@@ -133,7 +134,7 @@ impl Machine {
     /// Whether a claim is set aside for a taint, and not for something that acts like one.
     pub(in crate::machine) fn waits_for_taint(&self, ticket: &Ticket) -> bool {
         let has_other_reasons = ticket.pool_class().is_some() || ticket.is_detached();
-        ticket.is_blocked_by_taint()
+        ticket.lacks_usable_locks()
             && (!has_other_reasons || self.taints_against_ticket(ticket).is_some())
     }
 
@@ -202,7 +203,7 @@ impl Machine {
         let entries = locks.filter_map(|lock| self.queues.last(lock));
         let mut last = entries.map(|at| self.ticket_of_queue_entry(at));
         let returns = |ticket: &Ticket| {
-            ticket.is_blocked_by_taint()
+            ticket.lacks_usable_locks()
                 && self.is_ticket_alive(ticket)
                 && self.has_outdated_taints(ticket)
         };
@@ -226,7 +227,7 @@ impl Machine {
         }
         let is_blocked = match ticket.is_any_of_claim() {
             true => !self.wait_for_untainted_locks(at),
-            false => !ticket.is_blocked_by_taint(),
+            false => !ticket.lacks_usable_locks(),
         };
         if !is_blocked && self.may_deadlock_at_old_turn(self.tickets.at(at)) {
             self.spend_lock_budget(KEYS_A_DEADLOCK_SEARCH);
@@ -234,7 +235,7 @@ impl Machine {
                 return;
             }
         }
-        self.update_and_requeue_ticket(at, |ticket| ticket.set_blocked_by_taint(is_blocked));
+        self.update_and_requeue_ticket(at, |ticket| ticket.set_lacks_usable_locks(is_blocked));
     }
 
     /// Lets a claim for any wait for its untainted locks only. If there are too few, it stays in its queues,
@@ -393,7 +394,7 @@ impl Machine {
             && self
                 .tickets
                 .try_at(at)
-                .is_some_and(Ticket::is_blocked_by_taint)
+                .is_some_and(Ticket::lacks_usable_locks)
             && self.replace_lost_devices(at)
         {
             self.apply_taints_to_ticket(at);

@@ -37,10 +37,10 @@ impl Machine {
         let (grant, ticket) = self.plan_transfer(zone, key, fence, to)?;
         // A claim for any of several locks leaves the queues of those that it does not get.
         self.narrow_ticket(ticket, Some(grant));
-        if self.tickets.at(ticket).is_blocked_by_taint() {
-            // `plan_transfer` has ruled out taints. This flag also sets aside a claim that waits
-            // behind a long lease (`pool/long_lease.rs`), which does not prevent a transfer.
-            self.update_and_requeue_ticket(ticket, |waiting| waiting.set_blocked_by_taint(false));
+        if self.tickets.at(ticket).lacks_usable_locks() {
+            // `plan_transfer` has ruled out taints. So the cause is a long lease
+            // (`pool/long_lease.rs`), which does not prevent a transfer.
+            self.update_and_requeue_ticket(ticket, |waiting| waiting.set_lacks_usable_locks(false));
         }
         self.record_explained_grant_event(
             grant,

@@ -105,7 +105,7 @@ impl Tickets {
             .first()?);
         Some(ClassFront {
             turn: first.queue_key_when_connected(),
-            is_blocked: first.is_blocked_by_taint(),
+            is_blocked: first.lacks_usable_locks(),
         })
     }
 

@@ -92,7 +92,7 @@ impl Ticket {
             };
         }
         let queue_key = self.queue_key_when_connected();
-        let class = if self.is_blocked_by_taint() {
+        let class = if self.lacks_usable_locks() {
             QueueClass::Tainted
         } else if self.is_passed_over() {
             QueueClass::PassedOver

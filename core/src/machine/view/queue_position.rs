@@ -141,7 +141,7 @@ impl Machine {
     fn estimate_wait(&self, ticket: &Ticket, now: ClusterTime) -> Option<Duration> {
         let history = self
             .zone_event_log(ticket.zone)
-            .filter(|_| !ticket.is_blocked_by_taint())?;
+            .filter(|_| !ticket.lacks_usable_locks())?;
         let scan_max = PACE_EVENTS_MAX / self.queues.entries_of(ticket).count().max(1);
         let entries = self.queues.entries_of(ticket).map(|(at, entry)| {
             let lock = self.locks.at(self.queues.at(entry.queue).lock);

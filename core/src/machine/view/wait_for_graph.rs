@@ -158,14 +158,14 @@ impl Machine {
         let class = ticket.dispatched_class();
         let members = class.and_then(|class| self.tickets.classes().members(ticket.zone, class));
         let first = members.and_then(|members| members.first());
-        first.is_some_and(|at| !self.tickets.at(at).is_blocked_by_taint())
+        first.is_some_and(|at| !self.tickets.at(at).lacks_usable_locks())
     }
 
     fn set_aside_reason(&self, ticket: &Ticket) -> Option<SetAsideReason> {
         let mut usable = self
             .requested_lock_keys(ticket)
             .filter(|key| !self.is_lock_excluded(ticket, key));
-        if !ticket.is_blocked_by_taint() {
+        if !ticket.lacks_usable_locks() {
             None
         } else if ticket.is_detached() && self.shared.access(ticket.zone) == Access::Frozen {
             Some(SetAsideReason::FrozenZone)
@@ -178,7 +178,7 @@ impl Machine {
     }
 
     fn blocking_limit(&self, ticket: &Ticket) -> Option<LimitFull> {
-        if ticket.offered || ticket.is_blocked_by_taint() {
+        if ticket.offered || ticket.lacks_usable_locks() {
             return None;
         }
         let at = self.claimed_locks(ticket).next()?.lock;

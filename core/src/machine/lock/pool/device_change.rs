@@ -76,7 +76,7 @@ impl Machine {
         let affects_claims = !affected.is_empty() || classes.has_undispatched_in(zone);
         // Only a sweep tells whether a claim that is set aside has enough devices.
         let first_claims = affected.iter().filter_map(|(_, members)| members.first());
-        let set_aside = first_claims.filter(|at| self.tickets.at(*at).is_blocked_by_taint());
+        let set_aside = first_claims.filter(|at| self.tickets.at(*at).lacks_usable_locks());
         for at in Vec::from_iter(set_aside) {
             self.tickets.request_sweep_for(at);
         }

@@ -64,7 +64,7 @@ impl Machine {
         ticket.pool_class().is_some_and(|class| {
             self.admits_mode(lock, class.mode)
                 // Until its sweep ends, a claim that is set aside may still find enough devices.
-                && (!ticket.is_blocked_by_taint() || class.count == 1 || self.is_seeking_devices(device.zone, class))
+                && (!ticket.lacks_usable_locks() || class.count == 1 || self.is_seeking_devices(device.zone, class))
                 && self.can_use_device(ticket, device)
         })
     }

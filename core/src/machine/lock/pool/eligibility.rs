@@ -133,7 +133,7 @@ impl Machine {
         let user = core::str::from_utf8(self.user_name(ticket.user())).unwrap_or_default();
         let had = old.rights();
         let has = self.shared.rights();
-        ticket.is_blocked_by_taint()
+        ticket.lacks_usable_locks()
             && (old.access(ticket.zone) != self.shared.access(ticket.zone)
                 || had.enforcement() != has.enforcement()
                 || had.rights_of(user).ne(has.rights_of(user)))

@@ -52,10 +52,10 @@ impl Machine {
         let is_covered_by = |other| {
             usable().next().is_some() && usable().all(|key| self.accepts_device(zone, other, key))
         };
-        let is_set_aside = own_first.is_some_and(Ticket::is_blocked_by_taint);
+        let is_set_aside = own_first.is_some_and(Ticket::lacks_usable_locks);
         let in_classes = classes.in_zone(zone).filter_map(|(other, members)| {
             let first = self.tickets.at(members.first()?);
-            let count = match (first.is_blocked_by_taint(), is_set_aside) {
+            let count = match (first.lacks_usable_locks(), is_set_aside) {
                 (true, false) => 0,
                 (false, true) => members.count_before(QueueKey::FIRST_SET_ASIDE, &self.tickets),
                 (true, true) | (false, false) => members.count_before(turn, &self.tickets),

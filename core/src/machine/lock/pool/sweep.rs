@@ -204,7 +204,7 @@ impl Machine {
         let needs_taken = scope.is_whole
             || claims
                 .iter()
-                .any(|at| self.tickets.at(*at).is_blocked_by_taint())
+                .any(|at| self.tickets.at(*at).lacks_usable_locks())
             || scope.classes.iter().any(|class| class.mode == Mode::Null);
         match needs_taken {
             true => Devices::All,
@@ -238,7 +238,7 @@ impl Machine {
 
     fn is_short_of(&self, ticket: &Ticket, device: &LockMetadata) -> bool {
         let is_shared_by_modes = |lock| self.check_sharing_kind(lock, Mode::Exclusive).is_ok();
-        ticket.is_blocked_by_taint()
+        ticket.lacks_usable_locks()
             && ticket
                 .pool_class()
                 .is_some_and(|class| self.is_device_permitted(class, device, 0))
@@ -270,7 +270,7 @@ impl Machine {
 
     /// Those of the claims that are still set aside have too few devices for certain, and stop keeping them.
     fn finish_pass(&mut self, mut claims: Vec<Ref<Ticket>>) {
-        claims.retain(|at| self.tickets.at(*at).is_blocked_by_taint());
+        claims.retain(|at| self.tickets.at(*at).lacks_usable_locks());
         for at in claims {
             self.spend_lock_budget(self.claimed_lock_count(at));
             self.apply_taints_to_ticket(at);
