@@ -319,7 +319,9 @@ fn below_level_7_a_reader_misses_a_device_that_its_owner_transfers_until_the_lev
     lab.world
         .settle_after(transfer("d/1", lab.fence, lab.writer));
     assert!(!lab.is_reader_waiting());
-    lab.world.lead(Fence::new(1 << 21), Level::LATEST);
+    let level = Level::VERSION_0_6.get();
+    let raise = log_codec::encode_level_notice(log_codec::LevelNotice::Raise { level });
+    lab.world.machine.on_level_notice(&raise);
     lab.world.advance(0);
     assert!(lab.is_reader_waiting());
 }
