@@ -510,11 +510,7 @@ impl Plan {
             Scenario::Clocks => plan.set_up_clocks(&mut rand),
             Scenario::IdleFailover => plan.set_up_idle_failover(&mut rand),
             Scenario::Pauses => plan.set_up_pauses(),
-            Scenario::PowerCuts => {
-                plan.set_faults(SECOND, &[(Fault::PowerCut, 3), (Fault::Crash, 1)]);
-                plan.nemesis.down_mean = 100 * MS;
-                plan.host.sync_mean = 5 * MS;
-            }
+            Scenario::PowerCuts => plan.set_up_power_cuts(),
             Scenario::LaggingCandidate => plan.set_up_lagging_candidate(&mut rand),
             Scenario::StaleLeader => {
                 plan.set_faults(800 * MS, &[(Fault::IsolateLeader, 4), (Fault::Mend, 3)]);
@@ -636,6 +632,12 @@ impl Plan {
             groups: false,
             election_timeout_max: ElectionTimeout::default(),
         }
+    }
+
+    fn set_up_power_cuts(&mut self) {
+        self.set_faults(SECOND, &[(Fault::PowerCut, 3), (Fault::Crash, 1)]);
+        self.nemesis.down_mean = 100 * MS;
+        self.host.sync_mean = 5 * MS;
     }
 
     fn set_up_outage(&mut self) {

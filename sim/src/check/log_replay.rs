@@ -353,9 +353,7 @@ impl LogReplay {
         let forgotten = (remembered + keyed.count()).saturating_sub(self.machine.requests_len());
         let spent = forgotten + self.on_machine_events(&events, &commands, beliefs, errors, marks);
         self.track_static_grants(&commands, &events, marks);
-        if level_before < Level::VERSION_0_3 {
-            self.record_unsaved_kill_causes(&events);
-        }
+        self.record_unsaved_kill_causes(level_before, &events);
         let budget = self.remaining_entry_budget(spent, commands.len(), reviews_taints);
         self.locks.on_entry_applied(self.stamp, budget, errors);
         self.record_past_intervals(&events, &commands);

@@ -3,6 +3,7 @@
 use crate::check::Violations;
 use crate::check::log_replay::LogReplay;
 use crate::workload::ZONE;
+use tenure_core::base::feature_level::Level;
 use tenure_core::config::PermittedLocks;
 use tenure_core::protocol::answer::Event;
 use tenure_core::protocol::command::Cause;
@@ -11,8 +12,15 @@ use tenure_core::query::{
 };
 
 impl LogReplay {
-    /// A server that restarts while the locks of such a session are freed cannot tell who killed it.
-    pub(in crate::check::log_replay) fn record_unsaved_kill_causes(&mut self, events: &[Event]) {
+    /// Below level 4, a server that restarts while a session's locks are freed cannot tell who killed it.
+    pub(in crate::check::log_replay) fn record_unsaved_kill_causes(
+        &mut self,
+        level: Level,
+        events: &[Event],
+    ) {
+        if level >= Level::VERSION_0_3 {
+            return;
+        }
         for event in events {
             if let Event::SessionKilled { cause, .. } = event {
                 self.past.unsaved_kill_causes.push(cause.clone());
