@@ -1,5 +1,6 @@
 //! Deadlocks: claims that would wait for each other in a circle.
 
+use super::taints::taint;
 use super::*;
 use crate::base::limits::{CYCLE_SHOWN_MAX, DEADLOCK_SEARCHES_MAX};
 use crate::machine::DryRun;
@@ -121,6 +122,23 @@ fn earlier_claims_in_a_queue_count_for_a_deadlock() {
     let both = clients.claim(1, &[("a", Exclusive), ("b", Exclusive)], false);
     assert!(matches!(both, Answer::Queued { .. }));
     assert_eq!(clients.cycle(0, "b"), ["client-1*", "client-0"]);
+}
+
+/// The first client will be before the second in the queue of B again when the taint is removed.
+#[test]
+fn a_claim_behind_a_taint_does_not_wait_for_those_that_pass_it() {
+    let mut clients = Clients::new(2);
+    clients.take(0, "a");
+    clients.take(1, "c");
+    let holder = clients.world.granted(key(1), lease("d")).fence;
+    let first = clients.claim(0, &[("b", Exclusive), ("d", Exclusive)], false);
+    assert!(matches!(first, Answer::Queued { .. }), "{first:?}");
+    clients.world.offers_after(taint(path("d"), "broken=fan"));
+    let second = clients.claim(1, &[("a", Exclusive), ("b", Exclusive)], false);
+    assert!(matches!(second, Answer::Queued { .. }), "{second:?}");
+    clients.world.offers_after(release("d", holder));
+    clients.world.offers_after(taint(path("d"), ""));
+    assert_eq!(clients.world.inspect("b").holders[0].holder, "client-0");
 }
 
 #[test]
