@@ -85,6 +85,8 @@ impl Session {
 pub struct LockChecker {
     live: BTreeMap<(ZoneId, Fence), LiveGrant>,
     lost: BTreeMap<(ZoneId, Fence), LostGrant>,
+    /// Until when a minimum time or a lock delay has kept each lock closed, as far as time has passed.
+    closed_until: BTreeMap<(ZoneId, Key), ClusterTime>,
     highest: BTreeMap<(ZoneId, Key), Fence>,
     /// Grants that overlap with an earlier one. That is right only if the earlier grant ended or was weakened in the same
     /// entry: the events report a grant before the release that made it possible.
@@ -611,6 +613,7 @@ impl LockChecker {
     /// An entry was applied, with room for `budget` further ends. Whatever is overdue by more than the grace period must be
     /// gone, unless that room was used up too (rule 42).
     pub fn on_entry_applied(&mut self, stamp: ClusterTime, budget: usize, errors: &mut Violations) {
+        self.record_closed_locks(stamp);
         let grace = self.grace;
         let over = |_: &_, lost: &mut LostGrant| grace.extend_deadline(lost.until) <= stamp;
         for (_, lost) in self.lost.extract_if(.., over) {

@@ -4,6 +4,7 @@
 use super::{LockChecker, LostGrant, after_ms};
 use tenure_core::base::ids::{Fence, ZoneId};
 use tenure_core::base::time::ClusterTime;
+use tenure_core::protocol::key::Key;
 
 impl LockChecker {
     /// A grant is about to be released with a minimum time. Returns whether its locks stay closed.
@@ -44,5 +45,24 @@ impl LockChecker {
             self.lost.remove(&(zone, fence));
         }
         true
+    }
+
+    pub(super) fn record_closed_locks(&mut self, stamp: ClusterTime) {
+        for ((zone, _), lost) in &self.lost {
+            let end = self.grace.extend_deadline(lost.until).min(stamp);
+            for part in lost.parts.iter() {
+                let until = self
+                    .closed_until
+                    .entry((*zone, part.key.clone()))
+                    .or_default();
+                *until = end.max(*until);
+            }
+        }
+    }
+
+    /// Until when a minimum time or a lock delay has kept a lock without a holder from all claims.
+    pub fn closed_until(&self, zone: ZoneId, key: &Key) -> ClusterTime {
+        let until = self.closed_until.get(&(zone, key.clone()));
+        until.copied().unwrap_or_default()
     }
 }

@@ -21,8 +21,9 @@ impl LogReplay {
         let free = self.reads.free_since(zone, key);
         free.map_or(Duration::ZERO, |free| {
             let reserved = self.offers.reserved_until(key);
+            let available = reserved.max(self.locks.closed_until(zone, key));
             self.stamp
-                .since(self.stamp_at(free.max(since)).max(reserved))
+                .since(self.stamp_at(free.max(since)).max(available))
         })
     }
 
