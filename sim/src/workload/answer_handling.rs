@@ -469,6 +469,15 @@ impl Client {
         }
     }
 
+    /// The zone had no room for the answer. The client leaves its session to expire, and goes on without it.
+    fn on_close_refused(&mut self, op: &Op, scene: &mut ClientContext<'_>) {
+        if let ClientRequest::CloseSession { session } = op.request.body
+            && self.is_current_session(session)
+        {
+            self.on_session_ended(scene);
+        }
+    }
+
     /// The session has ended, with all its grants and requests.
     fn on_session_ended(&mut self, scene: &mut ClientContext<'_>) {
         self.session = None;
@@ -555,6 +564,7 @@ impl Client {
             (OpKind::Configure, Refusal::ConfigMoved { now }) => {
                 self.config_seen = self.config_seen.max(now.change);
             }
+            (OpKind::Close, Refusal::Quota { .. }) => self.on_close_refused(op, scene),
             (OpKind::Forge, _) => {}
             (_, Refusal::Forgotten) => errors.record(
                 "a retry gets its answer",
