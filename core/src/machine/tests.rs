@@ -209,8 +209,17 @@ impl World {
     }
 
     fn encode(&mut self, validity: Validity, client: RetryIdentity, operation: Operation) -> Bytes {
+        log_codec::encode(&self.command(validity, client, operation))
+    }
+
+    fn command(
+        &mut self,
+        validity: Validity,
+        client: RetryIdentity,
+        operation: Operation,
+    ) -> Command {
         self.seq += 1;
-        log_codec::encode(&Command {
+        Command {
             zone: ZoneId::new(self.zone),
             principal: Bytes::from_static(self.principal.as_bytes()),
             client,
@@ -221,7 +230,7 @@ impl World {
             },
             validity,
             operation,
-        })
+        }
     }
 
     /// Applies a command with this validity. Returns its answer.

@@ -66,8 +66,8 @@ pub(crate) struct ClaimArgs {
     /// in sort order.
     #[arg(long, value_name = "TEXT", value_parser = parse_lock_value)]
     pub(crate) value: Option<String>,
-    /// Accept this lock as an alternative. If several are free, --pick chooses, not their order here. Use it for a few
-    /// interchangeable resources. May be repeated.
+    /// Accept this lock as an alternative. Use it for a few interchangeable resources. May be repeated, in any order: --pick chooses
+    /// among the free locks.
     #[arg(long, value_name = "NAME", value_parser = parse_lock_name, help_heading = ADVANCED)]
     pub(crate) or: Vec<Key>,
     /// Also take this lock, when it needs a different mode, such as shared:queue/in or 2/5:pool. May be repeated.

@@ -4,7 +4,7 @@
 use crate::base::ids::ZoneId;
 use crate::machine::store::records::Ticket;
 use crate::machine::{Machine, len_to_u64};
-use crate::protocol::answer::Table as QuotaTable;
+use crate::protocol::answer::{Refusal, Table as QuotaTable};
 use crate::protocol::command::Acquire;
 
 /// What waiting claims count towards the limits of their zone.
@@ -31,6 +31,13 @@ impl Machine {
             usage.locks += members.count() * usize::from(class.count);
         }
         usage
+    }
+
+    /// Refuses a zone's first command if there is no room for the zone's record.
+    pub(in crate::machine) fn check_room_for_zone(&self, zone: ZoneId) -> Result<(), Refusal> {
+        let what = QuotaTable::Zones;
+        let has_room = self.zones.len() < self.limits.zones || self.zones.contains_key(&zone);
+        has_room.then_some(()).ok_or(Refusal::Quota { what })
     }
 
     pub(in crate::machine) fn exceeded_zone_limit(
@@ -93,7 +100,6 @@ impl Machine {
         free: bool,
     ) -> Option<QuotaTable> {
         let quota = self.shared.quota(zone);
-        self.zones.get(&zone)?;
         let exceeds = |used, quota: Option<u64>| quota.is_some_and(|max| len_to_u64(used) > max);
         let held = self.grants.held_lock_count_in(zone);
         let used = self.waiting_usage(zone);

@@ -316,10 +316,8 @@ impl Machine {
         if !self.is_zone_open_for(command, origin.slot) {
             return Answer::Refused(Refusal::Outdated);
         }
-        if !self.has_zone(command.zone) {
-            return Answer::Refused(Refusal::Quota {
-                what: QuotaTable::Zones,
-            });
+        if let Err(refusal) = self.ensure_zone_record(command.zone) {
+            return Answer::Refused(refusal);
         }
         // Servers send confirmations themselves, and a repeated one finds the result of the first.
         if matches!(command.operation, Operation::Confirm { .. }) {
@@ -354,16 +352,13 @@ impl Machine {
         }
     }
 
-    fn has_zone(&mut self, zone: ZoneId) -> bool {
-        if self.zones.contains_key(&zone) {
-            return true;
+    fn ensure_zone_record(&mut self, zone: ZoneId) -> Result<(), Refusal> {
+        if !self.zones.contains_key(&zone) {
+            self.check_room_for_zone(zone)?;
+            let fence = self.highest_fence_in(zone);
+            self.zones.entry(zone).or_default().fence = fence;
         }
-        if self.zones.len() >= self.limits.zones {
-            return false;
-        }
-        let fence = self.highest_fence_in(zone);
-        self.zones.entry(zone).or_default().fence = fence;
-        true
+        Ok(())
     }
 
     fn execute_keyed_request(

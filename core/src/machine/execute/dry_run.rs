@@ -41,26 +41,34 @@ pub enum DryRun {
     Fail(Refusal),
 }
 
+/// Renewals and changes of the configuration are never answered from memory, and create no record of a zone.
+const fn is_remembered_in_zone(operation: &Operation) -> bool {
+    !matches!(
+        operation,
+        Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Configure(_)
+    )
+}
+
 impl Machine {
     /// What would become of a command if it were applied at once. Holders whose time has ended
     /// still count here until they are removed. The command is treated as new, although a retry may
     /// already have an answer. A take that needs [`Self::resume_dry_run`] fails as `Outdated`.
     pub(crate) fn dry_run(&self, command: &Command) -> DryRun {
+        if is_remembered_in_zone(&command.operation)
+            && let Err(refusal) = self.check_room_for_zone(command.zone)
+        {
+            return DryRun::Fail(refusal);
+        }
         self.dry_run_operation(command).unwrap_or_else(DryRun::Fail)
     }
 
-    /// The session that numbers a command, if any. It does not matter for renewals and changes of
-    /// the configuration, which are never answered from memory.
+    /// The session that numbers a command, if the command can be answered from memory.
     pub(in crate::machine) fn requesting_session(
         &self,
         command: &Command,
     ) -> Result<Option<Ref<Session>>, Refusal> {
-        let is_numbered = !matches!(
-            command.operation,
-            Operation::Renew { .. } | Operation::KeepAlive { .. } | Operation::Configure(_)
-        );
         match command.client {
-            RetryIdentity::Session { id, .. } if is_numbered => {
+            RetryIdentity::Session { id, .. } if is_remembered_in_zone(&command.operation) => {
                 self.require_live_session(command.zone, id).map(Some)
             }
             RetryIdentity::Session { .. } | RetryIdentity::None | RetryIdentity::Key(_) => Ok(None),

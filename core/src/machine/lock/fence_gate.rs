@@ -36,8 +36,7 @@ impl Machine {
         let metadata = self.metadata_or_blank(zone, key.as_bytes());
         if let Some(fence) = fence {
             // A fence above all granted ones would keep out every holder.
-            let highest = self.zones.get(&zone).map(|zone| zone.fence);
-            if fence == Fence::default() || Some(fence) > highest {
+            if fence == Fence::default() || fence > self.highest_fence_in(zone) {
                 return Err(Refusal::NotHeld);
             }
             if fence < metadata.gate {

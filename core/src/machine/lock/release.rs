@@ -86,8 +86,7 @@ impl Machine {
         all: bool,
         is_known: bool,
     ) -> Result<ReleasePlan, Refusal> {
-        let highest = self.zones.get(&zone).map(|zone| zone.fence);
-        if fence > highest.unwrap_or_default() {
+        if fence > self.highest_fence_in(zone) {
             return Err(Refusal::NotHeld);
         }
         let found = self.find_grant(zone, key.as_bytes(), fence);

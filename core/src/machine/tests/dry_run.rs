@@ -4,6 +4,7 @@ use super::workload::{Choice, Workload, entries, limits, make_valid, pick};
 use super::*;
 use crate::base::limits::BLOCKERS_SHOWN_MAX;
 use crate::machine::DryRun;
+use crate::protocol::answer::Table;
 use crate::protocol::log_codec;
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -95,6 +96,37 @@ fn matches_prediction(
     }
 }
 
+/// A zone gets its record with its first command, so a dry run may find none.
+#[test]
+fn a_dry_run_predicts_the_first_command_of_a_zone() {
+    let old_fence = Fence::new(1);
+    let too_many_locks = claim(&[("a", Exclusive), ("b", Exclusive)], 0);
+    let quota = Refusal::Quota { what: Table::Locks };
+    let pass = Operation::Pass {
+        key: path("a"),
+        fence: Some(old_fence),
+    };
+    for (operation, refusal) in [
+        (too_many_locks, Some(quota)),
+        (release("a", old_fence), None),
+        (pass, None),
+    ] {
+        let mut world = World::with_limits(Limits {
+            locks: 1,
+            ..Limits::default()
+        });
+        let command = world.command(Validity::ALWAYS, RetryIdentity::None, operation.clone());
+        let expected = refusal
+            .clone()
+            .map_or(DryRun::Do { ends: vec![] }, DryRun::Fail);
+        assert_eq!(world.machine.dry_run(&command), expected, "{operation:?}");
+        match world.execute(RetryIdentity::None, operation) {
+            Answer::Refused(actual) => assert_eq!(Some(actual), refusal),
+            answer => assert_eq!(refusal, None, "{answer:?}"),
+        }
+    }
+}
+
 proptest! {
     #![proptest_config(crate::base::test_case_counts::proptest_config(600))]
 
@@ -114,7 +146,7 @@ proptest! {
             };
             // A command ignores grants and claims that have expired but are not removed yet. A dry
             // run still counts them.
-            if load.machine.has_expiry_backlog() || !load.machine.zones.contains_key(&command.zone) {
+            if load.machine.has_expiry_backlog() {
                 continue;
             }
             let outcome = load.machine.dry_run(&command);
