@@ -131,8 +131,8 @@ struct LiveGrant {
     ends: Option<u64>,
     /// The last reported end of a lease.
     leased_until: Option<u64>,
-    /// How often the lease was renewed under this fence.
-    renewals: u32,
+    /// The number of the last renewal under this fence. `None` if it has none, since the level did not count them.
+    renewals: Option<u32>,
     revocation: Option<Revocation>,
     entered: u32,
     delay_ms: u64,
@@ -215,13 +215,17 @@ impl Ledger {
         self.level = level;
     }
 
+    fn renewals_of_new_fence(&self) -> Option<u32> {
+        (self.level >= Level::SENDER_TIME).then_some(0)
+    }
+
     /// The leases, as their holders know them.
     pub(crate) fn leases(&self) -> Vec<Lease> {
         let lease = |held: &LiveGrant| {
             Some(Lease {
                 grant: (held.zone, held.fence),
                 ends: held.leased_until?,
-                renewals: held.renewals,
+                renewals: held.renewals.unwrap_or(0),
             })
         };
         self.held.iter().filter_map(lease).collect()

@@ -68,7 +68,7 @@ impl Ledger {
             .push((zone, grant.fence, changed_locks(&held.parts, requested)));
         self.check_grant_respects_delays(grant)?;
         held.fence = grant.fence;
-        held.renewals = 0;
+        held.renewals = self.renewals_of_new_fence();
         held.since = self.now;
         held.parts = after_conversion(&held.parts, requested);
         let left = held

@@ -245,7 +245,7 @@ impl Ledger {
             since: self.now,
             ends: lasts.map(|ms| self.now + ms * MS),
             leased_until: lasts.map(|ms| self.now + ms * MS),
-            renewals: 0,
+            renewals: self.renewals_of_new_fence(),
             revocation: None,
             entered: grant.entered,
             delay_ms: grant.delay_ms,

@@ -36,13 +36,14 @@ impl Ledger {
         self.check_zone_not_frozen(grant.zone)?;
         self.check_new_fence(grant)?;
         let now = self.now;
+        let renewals = self.renewals_of_new_fence();
         let held = self.held_mut(grant.zone, old);
         let Some(held) = held.filter(|it| it.revocation.is_none() && it.session.is_none()) else {
             return ensure(false, "a grant has one adopter", details);
         };
         held.fence = grant.fence;
         held.owner = None;
-        held.renewals = 0;
+        held.renewals = renewals;
         held.since = now;
         if let Lifetime::Lease { ttl_ms } = grant.life {
             held.ends = held.ends.max(Some(now + ttl_ms * 1_000_000));

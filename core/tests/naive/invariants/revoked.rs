@@ -123,10 +123,14 @@ impl Ledger {
         // its server names the end instead.
         let known = command.validity.follows.map(ClusterTime::as_nanos);
         let is_next = match counts {
-            true => new.is_some() && command.validity.renewal == Some(held.renewals),
+            true => {
+                new.is_some()
+                    && held.renewals.is_some()
+                    && command.validity.renewal == held.renewals
+            }
             false => known.is_none() || known == held.leased_until,
         };
-        held.renewals += 1;
+        held.renewals = counts.then(|| held.renewals.unwrap_or(0) + 1);
         let stays = !is_next && Some(requested_end) < held.leased_until;
         if !stays {
             held.leased_until = Some(requested_end);
