@@ -269,6 +269,9 @@ impl Model {
         for command in &input.commands {
             self.record_server_running(command.command_id);
         }
+        let has_work_first = !self.is_settled()
+            || self.next_deadline().is_some_and(|due| due <= now)
+            || input.commands.iter().any(is_renewal);
         // Renewals apply to everything that was alive at the entry before.
         for command in input.commands.iter().filter(|c| is_renewal(c)) {
             self.on_command(command, now, &seen, &mut emitted);
@@ -281,8 +284,11 @@ impl Model {
             self.zones[nth].expire_due(now, &limits, &seen, &mut emitted);
             self.copy_servers_from(nth);
         }
-        for zone in &mut self.zones {
-            zone.serve(now, &self.limits, &first, &mut emitted);
+        // Otherwise all events before the first answer belong to its command, which finds the zone as it was.
+        if has_work_first {
+            for zone in &mut self.zones {
+                zone.serve(now, &self.limits, &first, &mut emitted);
+            }
         }
         let mut others = others.peekable();
         while let Some(command) = others.next() {

@@ -52,14 +52,12 @@ impl<'a> MachineChoices<'a> {
         MachineChoices::new(&self.all[..self.by_now], self.after).end_of(of)
     }
 
-    /// Whether a waiting claim got an offer before it was passed over, if it was.
-    pub(super) fn was_offered(&self, to: TicketId) -> bool {
-        let first = self.all.iter().find_map(|event| match event {
-            Event::Offered { ticket } if *ticket == to => Some(true),
-            Event::PassedOver { ticket } if *ticket == to => Some(false),
-            _ => None,
-        });
-        first == Some(true)
+    /// Whether a waiting claim got an offer at its first turn after the `emitted` events, and was not passed over.
+    pub(super) fn was_offered_next(&self, ticket: TicketId, emitted: &[Event]) -> bool {
+        let offer = Event::Offered { ticket };
+        let is_turn = |event: &&Event| **event == offer || **event == Event::PassedOver { ticket };
+        let turns_so_far = emitted.iter().filter(is_turn).count();
+        self.all.iter().filter(is_turn).nth(turns_so_far) == Some(&offer)
     }
 
     /// The locks that a waiting claim was granted, or is offered. Nothing shows those of an offer that

@@ -252,7 +252,7 @@ impl Zone {
         }
         let is_there = has_client && {
             // It is not promised in which order the ends of one entry are handled.
-            let was_offered = seen.was_offered(ticket.id);
+            let was_offered = seen.was_offered_next(ticket.id, emitted);
             let answers = |command_id: &CommandId| {
                 let mut all = self.servers.iter();
                 let server = all.find(|one| one.node == command_id.node);
