@@ -214,7 +214,11 @@ impl World {
         };
         let leaves_work = has(|it| matches!(it, Answer::Granted(grant) if grant.entered > 0));
         let sends_back = leaves_work && has(|it| *it == Answer::Refused(Refusal::Outdated));
-        let may_differ = sends_back || is_over_budget || model.ends_several_offers(after.now);
+        let may_differ = sends_back
+            || is_over_budget
+            || model.ends_several_offers(after.now)
+            || model.ends_offer_in_full_zone(after.now)
+            || model.hides_choice_of_offer(events, after);
         let expected = model.apply(input, events, after);
         let model_state = model.observe(&self.clients.known).sorted();
         let agrees = check_same_events(&expected, events).and(check_same(

@@ -55,6 +55,10 @@ impl Model {
 }
 
 impl Zone {
+    pub(super) fn has_several_ends(&self, now: Nanos) -> bool {
+        self.deadlines().filter(|due| *due <= now).count() > 1
+    }
+
     fn deadlines(&self) -> impl Iterator<Item = Nanos> {
         let grants = self.grants.iter().filter_map(|grant| grant.until);
         let tickets = self.tickets.iter().map(|ticket| ticket.until);

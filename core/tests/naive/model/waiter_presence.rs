@@ -4,6 +4,7 @@
 
 use super::machine_choices::MachineChoices;
 use super::{MS, Model, Nanos, Ticket, Zone, nanos};
+use crate::observe::Observation;
 use core::mem::take;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, TicketId};
@@ -112,6 +113,37 @@ impl Model {
             .filter(|one| one.offered && one.until <= now)
             .count()
             > 1
+    }
+
+    /// Whether an offer ends at this time whose claim lacks room in the queues of its other locks, while something
+    /// else ends too. Their order is not promised, and decides which queues the claim joins.
+    pub(crate) fn ends_offer_in_full_zone(&self, now: Nanos) -> bool {
+        self.zones.iter().any(|zone| {
+            let lacks_room = |ticket: &Ticket| {
+                let others = ticket.callers.others.iter().chain(&ticket.skipped);
+                LockSet::new(others.cloned().collect())
+                    .is_ok_and(|others| !zone.full_refusals(&others, true, &self.limits).is_empty())
+            };
+            let mut tickets = zone.tickets.iter();
+            tickets.any(|ticket| ticket.offered && ticket.until <= now && lacks_room(ticket))
+                && zone.has_several_ends(now)
+        })
+    }
+
+    /// Whether a claim for any gets an offer between several ends, and loses it in the same entry. The order of the
+    /// ends decides which locks are offered, and nothing shows them.
+    pub(crate) fn hides_choice_of_offer(&self, events: &[Event], after: &Observation) -> bool {
+        let seen = MachineChoices::new(events, after);
+        let is_hidden = |ticket: &Ticket| match seen.count_offers(ticket.id) {
+            0 => false,
+            1 => seen.locks_of(ticket.id).is_none(),
+            _ => true,
+        };
+        self.zones.iter().any(|zone| {
+            let mut tickets = zone.tickets.iter();
+            zone.has_several_ends(after.now)
+                && tickets.any(|ticket| ticket.any.is_some() && is_hidden(ticket))
+        })
     }
 
     /// Copies the state of the servers to all zones.
