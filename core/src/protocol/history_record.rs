@@ -363,7 +363,10 @@ impl<'a> Iterator for RecordReader<'a> {
             u8::deserialize(&mut from).ok()?;
             owner = Deserialize::deserialize(&mut from).ok()?;
         }
-        let record = HistoryRecord::deserialize(&mut from).ok()?;
+        // A record of slot zero would begin with a mark when it is written again.
+        let record = HistoryRecord::deserialize(&mut from)
+            .ok()
+            .filter(|record| record.slot != Slot::default())?;
         self.0 = from.finalize().ok()?;
         Some(HistoryRecord {
             owner,
@@ -493,6 +496,18 @@ mod tests {
             assert_eq!(written, whole);
             assert_eq!(Vec::from_iter(RecordReader::new(&whole)), [of_pool]);
         }
+    }
+
+    #[test]
+    fn no_record_has_slot_zero() {
+        let damaged = HistoryRecord {
+            slot: Slot::default(),
+            owner: b"o",
+            ..record(HistoryEvent::Configured)
+        };
+        let mut written = Vec::new();
+        damaged.append_to(&mut written);
+        assert_eq!(RecordReader::new(&written).next(), None);
     }
 
     #[test]
