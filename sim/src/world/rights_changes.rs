@@ -16,7 +16,8 @@ use tenure_core::protocol::key::{Key, encode_path_prefix};
 
 /// How often the operator checks whether users have their intended rights.
 const POLL_EVERY: Nanos = 100 * MS;
-/// The same while random changes take rights away.
+/// The same while random changes take rights away. After the faults, so many requests would overload a cluster with
+/// tiny limits.
 const QUICK_POLL_EVERY: Nanos = 20 * MS;
 /// How often each trust rule is replaced.
 const TRUST_RULE_LIFE: Nanos = 5_000 * MS;
@@ -43,7 +44,7 @@ impl World {
     /// request, so the operator checks again and again until the end, when each user has all
     /// rights.
     pub(super) fn reconcile_rights(&mut self) {
-        let pause = match self.plan.changes_settings {
+        let pause = match self.plan.changes_settings && self.phase == Phase::Safety {
             true => QUICK_POLL_EVERY,
             false => POLL_EVERY,
         };
