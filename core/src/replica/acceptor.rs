@@ -310,7 +310,10 @@ impl Replica {
             return;
         }
         self.decide_upto(accept.commit, ballot);
-        if !is_empty {
+        // A leader that no longer has the entries from `first` in memory sends none, and waits until it learns
+        // that this server has them.
+        let is_leader_outdated = accept.first <= self.acceptor.frontier.upto;
+        if !is_empty || is_leader_outdated {
             self.send_accepted(out);
         }
     }

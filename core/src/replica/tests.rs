@@ -101,3 +101,38 @@ fn a_server_whose_disk_hangs_learns_nothing() {
     receive(&mut replica, 500, decided(3));
     assert_eq!(replica.decided(), Slot::new(3));
 }
+
+/// The leader waits for an acknowledgement of entries that it no longer has in memory, and sends nothing after them.
+/// If no other follower runs, nothing more would be decided.
+#[test]
+fn a_server_that_has_caught_up_tells_a_leader_that_does_not_know_it() {
+    let mut replica = start(RecoveredState::default());
+    let ballot = ballot(1, 2);
+    let empty_accept = |first| Message::Accept {
+        ballot,
+        base: Slot::new(0),
+        first: Slot::new(first),
+        entries: Vec::new(),
+        commit: Slot::new(2),
+    };
+    let decided = Message::Decided {
+        first: Slot::new(1),
+        entries: vec![entry(1), entry(2)],
+        decided: Slot::new(2),
+    };
+    receive(&mut replica, 0, empty_accept(1));
+    replica.on_promise_durable(at(0), ballot, &mut Vec::new());
+    receive(&mut replica, 1, decided);
+    let accepted = Message::Accepted {
+        ballot,
+        upto: Slot::new(2),
+    };
+    let mut acknowledges = |first| {
+        let effects = receive(&mut replica, 2, empty_accept(first));
+        effects
+            .iter()
+            .any(|effect| matches!(effect, Effect::Send { message, .. } if *message == accepted))
+    };
+    assert!(acknowledges(1));
+    assert!(!acknowledges(3), "a new commit alone needs no answer");
+}
