@@ -6,14 +6,13 @@ use crate::input::{Input, Kind};
 use crate::invariants::{self, Ledger, Violation};
 use crate::model::Model;
 use crate::observe::{Observation, check_reads_agree};
-use crate::seeds::{config, fixed_runner};
+use crate::seeds::{config, failed_seed_count, fixed_runner};
 use crate::sharing_cases::{SHARING_CASES, SharingCases};
 use crate::strategy::{
     self, RequestSpec, Sender, Step, Steps, TaintSpec, TaintTarget, TimeGap, TimedRequest,
 };
 use crate::taint_cases::{TAINT_CASES, taint_cases};
-use core::sync::atomic::AtomicU32;
-use core::sync::atomic::Ordering::Relaxed;
+use core::cell::RefCell;
 use core::time::Duration;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
@@ -427,13 +426,15 @@ fn compare_with_model(
     limits: Limits,
     drawn: impl Strategy<Value = Steps>,
 ) {
-    let (histories, dropped) = (AtomicU32::new(0), AtomicU32::new(0));
+    let was_dropped = RefCell::new(Vec::new());
     proptest!(config(100), |(level in levels, steps in drawn)| {
         let world = run(level, limits, true, &steps.0).map_err(to_test_error)?;
-        histories.fetch_add(1, Relaxed);
-        dropped.fetch_add(u32::from(world.model.is_none()), Relaxed);
+        was_dropped.borrow_mut().push(world.model.is_none());
     });
-    let (histories, dropped) = (histories.into_inner(), dropped.into_inner());
+    // The failed seeds run first. They are no sample: some were recorded for just such an order.
+    let sample = was_dropped.into_inner().split_off(failed_seed_count());
+    let histories = sample.len();
+    let dropped = sample.iter().filter(|was_dropped| **was_dropped).count();
     println!("the model was dropped in {dropped} of {histories} histories");
     assert!(dropped * 100 <= histories, "that is more than 1 %");
 }

@@ -21,6 +21,12 @@ pub(crate) fn config(cases: u32) -> Config {
     }
 }
 
+/// How many recorded histories run before the drawn ones.
+pub(crate) fn failed_seed_count() -> usize {
+    let lines = include_str!("failed-seeds.txt").lines();
+    lines.filter(|line| line.starts_with("xs ")).count()
+}
+
 /// Draws the same histories in each run, whatever the variables say.
 pub(crate) fn fixed_runner() -> TestRunner {
     TestRunner::new(Config {
