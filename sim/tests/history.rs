@@ -6,7 +6,7 @@ use tenure_sim::run::trace::Verbosity;
 use tenure_sim::scenario::Scenario;
 
 /// Together these have every fault of the history.
-const SEEDS: [u64; 3] = [1, 13, 17];
+const SEEDS: [u64; 4] = [1, 2, 13, 17];
 
 #[test]
 fn a_thousand_answers_are_exact_and_some_survive_a_crash_or_come_from_a_peer() {
