@@ -12,7 +12,8 @@ use crate::strategy::{
     self, RequestSpec, Sender, Step, Steps, TaintSpec, TaintTarget, TimeGap, TimedRequest,
 };
 use crate::taint_cases::{TAINT_CASES, taint_cases};
-use core::cell::RefCell;
+use core::sync::atomic::AtomicUsize;
+use core::sync::atomic::Ordering::Relaxed;
 use core::time::Duration;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;
@@ -426,15 +427,17 @@ fn compare_with_model(
     limits: Limits,
     drawn: impl Strategy<Value = Steps>,
 ) {
-    let was_dropped = RefCell::new(Vec::new());
+    // The failed seeds run first. They are no sample: some were recorded for just such an order.
+    let recorded = failed_seed_count();
+    let runs = AtomicUsize::new(0);
+    let dropped = AtomicUsize::new(0);
     proptest!(config(100), |(level in levels, steps in drawn)| {
         let world = run(level, limits, true, &steps.0).map_err(to_test_error)?;
-        was_dropped.borrow_mut().push(world.model.is_none());
+        let is_drawn = runs.fetch_add(1, Relaxed) >= recorded;
+        dropped.fetch_add(usize::from(is_drawn && world.model.is_none()), Relaxed);
     });
-    // The failed seeds run first. They are no sample: some were recorded for just such an order.
-    let sample = was_dropped.into_inner().split_off(failed_seed_count());
-    let histories = sample.len();
-    let dropped = sample.iter().filter(|was_dropped| **was_dropped).count();
+    let histories = runs.into_inner() - recorded;
+    let dropped = dropped.into_inner();
     println!("the model was dropped in {dropped} of {histories} histories");
     assert!(dropped * 100 <= histories, "that is more than 1 %");
 }
