@@ -85,6 +85,8 @@ test("Bob queues and closes his browser, all servers restart, and he gets the sy
   assert.deepEqual([holders.map(({ user }) => user), waiters.map(({ user }) => user)], [["bob"], ["ci"]]);
   await openAs("bob");
   await card("Your bookings", /staging\/1 demo.*until .* in (1 d|23 h)/).waitFor();
+  // After 10 s, the job would be a long wait, and change the first page for the next tests.
+  await server.ask("DELETE", `/v1/tickets/${waiters[0].ticket}`, {}, users.ci);
 });
 
 test("a booking that was revoked or taken says by whom and why, until it is dismissed", async () => {
