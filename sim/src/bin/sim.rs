@@ -168,8 +168,8 @@ const EXTRA: [(Scenario, u64); 19] = [
     (Scenario::Backlog, 32),
     (Scenario::LateRights, 32),
     (Scenario::Environments, 16),
-    // Its seeds are quick, and only one in ten has its rarest marks.
-    (Scenario::Groups, 8),
+    // Its seeds are quick, and dozens in a row can lack its rarest mark.
+    (Scenario::Groups, 2),
     (Scenario::Pools, 16),
     (Scenario::GroupEnvironments, 32),
     (Scenario::Closures, 32),
