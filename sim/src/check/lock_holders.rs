@@ -10,6 +10,7 @@ pub use convert::with_converted_part;
 use super::Violations;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, ZoneId};
 use tenure_core::base::limits::{GRACE, GRACE_INTERVAL};
 use tenure_core::base::time::ClusterTime;
@@ -422,11 +423,12 @@ impl LockChecker {
         command: &Command,
         answer: &Answer,
         stamp: ClusterTime,
+        level: Level,
         errors: &mut Violations,
     ) {
         match answer {
             Answer::Renewed { fence, ttl_ms, .. } => {
-                self.on_renewed(command, *fence, *ttl_ms, stamp, errors);
+                self.on_renewed(command, *fence, *ttl_ms, stamp, level, errors);
             }
             Answer::SessionOpened { session, ttl_ms } => {
                 // A repeated answer prolongs nothing.

@@ -505,7 +505,8 @@ impl LogReplay {
         self.record_past_refusal(command, answer, marks);
         self.check_key_reuse(command, answer, errors, marks);
         self.dedup.on_answer(command, answer, stamp, errors);
-        self.locks.on_answer(command, answer, stamp, errors);
+        let level = self.level();
+        self.locks.on_answer(command, answer, stamp, level, errors);
         if let Answer::Released {
             fence,
             already,

@@ -1,6 +1,7 @@
 //! Renewals. The end of a lease moves earlier only by one that names the renewal before it.
 
 use super::{LockChecker, Violations, after_ms};
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::Fence;
 use tenure_core::base::time::ClusterTime;
 use tenure_core::protocol::answer::Grant;
@@ -23,6 +24,7 @@ impl LockChecker {
         fence: Fence,
         ttl_ms: u64,
         stamp: ClusterTime,
+        level: Level,
         errors: &mut Violations,
     ) {
         let Some(live) = self.live.get_mut(&(command.zone, fence)) else {
@@ -53,6 +55,9 @@ impl LockChecker {
         let is_shorter = new.is_some() && Some(end) < live.deadline;
         self.shortened += u64::from(is_shorter && is_next);
         self.not_shortened += u64::from(is_shorter && !is_next);
-        live.deadline = live.deadline.filter(|_| !is_next).max(Some(end));
+        // A renewal that was proposed at level 1 names nothing, and always sets the end.
+        let is_unconditional = level < Level::SENDER_TIME && command.validity.follows.is_none();
+        let promised = live.deadline.filter(|_| !is_next && !is_unconditional);
+        live.deadline = promised.max(Some(end));
     }
 }
