@@ -59,6 +59,7 @@ mod deadlock;
 mod dedup;
 mod force;
 mod handover;
+mod hidden_offers;
 mod lock_delay;
 mod machine_choices;
 mod metadata;
@@ -78,6 +79,7 @@ use crate::observe::Observation;
 pub(crate) use compatible::{compatible, covers};
 use connections::Report;
 pub(crate) use dedup::is_retry_of;
+use hidden_offers::HiddenOffer;
 use lock_delay::DelayedGrant;
 use machine_choices::MachineChoices;
 use tenure_core::base::feature_level::Level;
@@ -99,6 +101,7 @@ const SECOND: u64 = 1_000 * MS;
 /// Agreed time, in nanoseconds.
 type Nanos = u64;
 
+#[derive(Clone)]
 pub(crate) struct Model {
     limits: Limits,
     pub(crate) now: Nanos,
@@ -110,6 +113,7 @@ pub(crate) struct Model {
     zones: Vec<Zone>,
 }
 
+#[derive(Clone)]
 struct Zone {
     id: ZoneId,
     level: Level,
@@ -200,6 +204,7 @@ struct Ticket {
     skipped: Vec<Part>,
 }
 
+#[derive(Clone)]
 struct Session {
     id: SessionId,
     ttl_ms: u64,
@@ -219,6 +224,7 @@ struct Session {
 }
 
 /// The result of a request that may be retried.
+#[derive(Clone)]
 struct RememberedRequest {
     name: RetryName,
     operation: Operation,
@@ -233,6 +239,7 @@ enum RetryName {
     Seq(u64),
 }
 
+#[derive(Clone)]
 enum RequestOutcome {
     Answered(Answer),
     Waits(TicketId),
@@ -258,8 +265,9 @@ impl Model {
         input: &Input,
         events: &[Event],
         after: &Observation,
+        hidden: Option<&HiddenOffer>,
     ) -> Vec<Event> {
-        let seen = MachineChoices::new(events, after);
+        let seen = MachineChoices::new(events, after).assuming(hidden);
         let mut emitted = Vec::new();
         // A later leader may propose an older entry again, but the agreed time never goes back.
         let now = self.now.max(input.stamp);

@@ -219,13 +219,15 @@ impl World {
             || model.ends_several_offers(after.now)
             || model.ends_offer_in_full_zone(after.now)
             || model.hides_choice_of_offer(events, after);
-        let expected = model.apply(input, events, after);
-        let model_state = model.observe(&self.clients.known).sorted();
-        let agrees = check_same_events(&expected, events).and(check_same(
-            "the model sees the same",
-            &model_state,
-            after,
-        ));
+        let apply = |model: &mut Model, hidden: Option<&_>| {
+            let expected = model.apply(input, events, after, hidden);
+            check_same_events(&expected, events)?;
+            let model_state = model.observe(&self.clients.known).sorted();
+            check_same("the model sees the same", &model_state, after)
+        };
+        let mut possible = model.possible_hidden_offers(events, after).into_iter();
+        let hidden = possible.find(|offer| apply(&mut model.clone(), Some(offer)).is_ok());
+        let agrees = apply(model, hidden.as_ref());
         if may_differ && agrees.is_err() {
             self.model = None;
             return Ok(());

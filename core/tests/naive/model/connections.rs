@@ -6,6 +6,7 @@ use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::CommandId;
 
 /// The last report of a server about a session's client.
+#[derive(Clone)]
 pub(super) struct Report {
     command_id: CommandId,
     /// Until when this report keeps the session alive.

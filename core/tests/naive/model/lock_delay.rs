@@ -6,6 +6,7 @@ use tenure_core::protocol::answer::{Blocker, Event, Loss};
 use tenure_core::protocol::key::Key;
 
 /// A grant that was lost, or released before its minimum time.
+#[derive(Clone)]
 pub(super) struct DelayedGrant {
     pub(super) grant: Grant,
     /// The end without the grace after a change of leader.

@@ -1,5 +1,6 @@
 //! The events of the machine, from which the model takes what the promises leave open.
 
+use super::hidden_offers::HiddenOffer;
 use crate::observe::Observation;
 use tenure_core::base::ids::{Fence, SessionId, TicketId, Version};
 use tenure_core::protocol::answer::{Answer, Event};
@@ -11,6 +12,7 @@ pub(super) struct MachineChoices<'a> {
     all: &'a [Event],
     /// How many of these events came before the current command's answer.
     by_now: usize,
+    hidden: Option<&'a HiddenOffer>,
 }
 
 /// An identifier for something that the machine should have made but did not. The comparison then
@@ -19,8 +21,16 @@ const NEVER: u64 = u64::MAX;
 
 impl<'a> MachineChoices<'a> {
     pub(super) const fn new(all: &'a [Event], after: &'a Observation) -> Self {
-        let by_now = all.len();
-        Self { after, all, by_now }
+        Self {
+            after,
+            all,
+            by_now: all.len(),
+            hidden: None,
+        }
+    }
+
+    pub(super) const fn assuming(self, hidden: Option<&'a HiddenOffer>) -> Self {
+        Self { hidden, ..self }
     }
 
     /// The events up to the answer to this command.
@@ -28,9 +38,8 @@ impl<'a> MachineChoices<'a> {
         let is_answer = |event: &Event| matches!(event, Event::Answered { command_id, .. } if Some(*command_id) == command);
         let at = self.all.iter().position(is_answer);
         Self {
-            after: self.after,
-            all: self.all,
             by_now: at.map_or(self.all.len(), |at| at + 1),
+            ..*self
         }
     }
 
@@ -83,6 +92,16 @@ impl<'a> MachineChoices<'a> {
         let offers_so_far = emitted.iter().filter(|event| **event == offer).count();
         self.locks_of(of)
             .filter(|_| self.count_offers(of) <= offers_so_far + 1)
+            .or_else(|| self.hidden?.locks_for(of))
+    }
+
+    /// Whether a claim got an offer and lost it again, so that nothing shows its locks.
+    pub(super) fn has_hidden_offer(&self, to: TicketId) -> bool {
+        match self.count_offers(to) {
+            0 => false,
+            1 => self.locks_of(to).is_none(),
+            _ => true,
+        }
     }
 
     pub(super) fn count_offers(&self, to: TicketId) -> usize {

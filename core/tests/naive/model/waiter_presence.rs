@@ -4,7 +4,6 @@
 
 use super::machine_choices::MachineChoices;
 use super::{MS, Model, Nanos, Ticket, Zone, nanos};
-use crate::observe::Observation;
 use core::mem::take;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, TicketId};
@@ -127,22 +126,6 @@ impl Model {
             let mut tickets = zone.tickets.iter();
             tickets.any(|ticket| ticket.offered && ticket.until <= now && lacks_room(ticket))
                 && zone.has_several_ends(now)
-        })
-    }
-
-    /// Whether a claim for any gets an offer between several ends, and loses it in the same entry. The order of the
-    /// ends decides which locks are offered, and nothing shows them.
-    pub(crate) fn hides_choice_of_offer(&self, events: &[Event], after: &Observation) -> bool {
-        let seen = MachineChoices::new(events, after);
-        let is_hidden = |ticket: &Ticket| match seen.count_offers(ticket.id) {
-            0 => false,
-            1 => seen.locks_of(ticket.id).is_none(),
-            _ => true,
-        };
-        self.zones.iter().any(|zone| {
-            let mut tickets = zone.tickets.iter();
-            zone.has_several_ends(after.now)
-                && tickets.any(|ticket| ticket.any.is_some() && is_hidden(ticket))
         })
     }
 
