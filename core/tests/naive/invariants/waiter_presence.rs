@@ -137,7 +137,11 @@ impl Ledger {
                     .requests
                     .retain(|one| one.node != command_id.node);
                 waiting.callers.requests.push(command_id);
-                waiting.callers.is_recorded |= self.level >= Level::IN_TIME;
+                if self.level >= Level::IN_TIME && !waiting.callers.is_recorded {
+                    // A claim from level 1 may have further clients, which the log does not know.
+                    waiting.callers.is_recorded = true;
+                    waiting.callers.returns = true;
+                }
             }
         }
         if waiting.callers.are_away && is_back {
