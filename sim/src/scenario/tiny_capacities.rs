@@ -114,6 +114,9 @@ const COMMANDS_FEW: usize = 16;
 /// With smaller frames a new leader asks for open entries one by one, and proposes them again one
 /// by one: a round trip for each of hundreds.
 const FRAME_SMALL: usize = 1 << 10;
+/// A read keeps its place at the leader for a round trip. With fewer places, distant servers confirm fewer reads
+/// than the clients send.
+const READS_FEW: usize = 4;
 
 impl Plan {
     /// Makes clients patient enough for slow clusters. Otherwise they would only retry, and never
@@ -123,7 +126,9 @@ impl Plan {
             self.load.timeout = self.load.timeout.max(SECOND);
             self.host.sync_mean = self.host.sync_mean.min(4 * MS);
         }
-        if limits.batch_bytes.is_some_and(|few| few < FRAME_SMALL) {
+        if limits.batch_bytes.is_some_and(|few| few < FRAME_SMALL)
+            || limits.reads.is_some_and(|few| few < READS_FEW)
+        {
             self.net.distance = self.net.distance.min(4 * MS);
         }
         self.host.limits = limits;
