@@ -232,11 +232,7 @@ impl Store {
 
     /// The size of all segments.
     pub fn bytes(&self) -> u64 {
-        self.manifest
-            .zones
-            .values()
-            .map(ZoneLog::bytes)
-            .fold(0, u64::saturating_add)
+        self.manifest.zones.values().map(ZoneLog::bytes).sum()
     }
 
     fn mark_damaged(&mut self, zone: ZoneId, number: u64) {

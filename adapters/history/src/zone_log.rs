@@ -233,10 +233,7 @@ impl ZoneLog {
 }
 
 pub(crate) fn total_bytes<'a>(segments: impl IntoIterator<Item = &'a Segment>) -> u64 {
-    segments
-        .into_iter()
-        .map(|segment| segment.bytes)
-        .fold(0, u64::saturating_add)
+    segments.into_iter().map(|segment| segment.bytes).sum()
 }
 
 fn encloses(outer: LogSpan, inner: LogSpan) -> bool {

@@ -14,6 +14,9 @@ const NAME: &str = "manifest";
 const MAGIC: &[u8] = b"TNRHIST";
 /// The version of the manifest, the blocks and the records.
 const VERSION: u8 = 1;
+/// No store reaches these values. Below them, no sum of sizes and no next number overflows.
+const SEGMENT_BYTES_LIMIT: u64 = 1 << 32;
+const SEGMENT_NUMBER_LIMIT: u64 = 1 << 63;
 
 /// Why a history can't be opened.
 #[derive(Debug, thiserror::Error)]
@@ -24,7 +27,7 @@ pub enum OpenError {
     /// There are segments without a manifest.
     #[error("its manifest is missing")]
     Missing,
-    /// The manifest has a wrong checksum.
+    /// The manifest has a wrong checksum, or an impossible value.
     #[error("its manifest is damaged")]
     Damaged,
     /// A newer Tenure wrote it.
@@ -89,7 +92,13 @@ impl Manifest {
         {
             log.archive = archive;
         }
-        Some(manifest)
+        manifest.is_plausible().then_some(manifest)
+    }
+
+    fn is_plausible(&self) -> bool {
+        let mut segments = self.logs().flat_map(ZoneLog::all_segments);
+        self.next_segment < SEGMENT_NUMBER_LIMIT
+            && segments.all(|segment| segment.bytes < SEGMENT_BYTES_LIMIT)
     }
 
     pub(super) fn save(&self, files: &dyn Files) -> io::Result<()> {
@@ -106,7 +115,6 @@ impl Manifest {
         self.zones.entry(zone).or_insert_with(|| self.blank.clone())
     }
 
-    #[cfg(feature = "threads")]
     pub(super) fn logs(&self) -> impl Iterator<Item = &ZoneLog> {
         self.zones.values().chain([&self.blank])
     }
@@ -115,5 +123,57 @@ impl Manifest {
     pub(super) fn logs_mut(&mut self) -> impl Iterator<Item = (Option<ZoneId>, &mut ZoneLog)> {
         let own = self.zones.iter_mut().map(|(zone, log)| (Some(*zone), log));
         own.chain([(None, &mut self.blank)])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::MemoryFiles;
+    use crate::format::summary::{Bounds, Summary};
+    use crate::zone_log::Segment;
+
+    fn segment(bytes: u64) -> Segment {
+        fn zero<T: Default>() -> Bounds<T> {
+            Bounds {
+                min: T::default(),
+                max: T::default(),
+            }
+        }
+        let summary = Summary {
+            slots: zero(),
+            times: zero(),
+            ended: None,
+            record_bytes: 0,
+        };
+        Segment {
+            number: 0,
+            bytes,
+            summary,
+            is_damaged: false,
+        }
+    }
+
+    #[test]
+    fn a_manifest_with_an_impossible_value_is_damaged() {
+        const ZONE: ZoneId = ZoneId::new(0);
+        let setters: [fn(&mut Manifest, u64); 5] = [
+            |manifest, value| manifest.next_segment = value,
+            |manifest, value| manifest.blank.insert_segment(segment(value)),
+            |manifest, value| manifest.log_mut(ZONE).insert_segment(segment(value)),
+            |manifest, value| manifest.log_mut(ZONE).archive.spared.push(segment(value)),
+            |manifest, value| manifest.log_mut(ZONE).archive.changes.push(segment(value)),
+        ];
+        for set in setters {
+            let save_and_load = |value| {
+                let files = MemoryFiles::default();
+                let mut manifest = Manifest::default();
+                set(&mut manifest, value);
+                manifest.save(&files).unwrap();
+                Manifest::load(&files, manifest.cluster)
+            };
+            assert!(matches!(save_and_load(1 << 30), Ok(Some(_))));
+            assert!(matches!(save_and_load(u64::MAX), Err(OpenError::Damaged)));
+        }
     }
 }
