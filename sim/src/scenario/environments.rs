@@ -42,7 +42,7 @@ impl Plan {
         let mut rand = Rand::stream(seed, "pools");
         let faults = POOL_FAULTS[rand.index(POOL_FAULTS.len())];
         let mut plan = Self::draw_environments(faults, seed, &mut rand);
-        plan.load.pool_ppm = rand.range(300_000, 600_000);
+        plan.set_pool_load(rand.range(300_000, 600_000));
         plan.load.asks_again = rand.chance(700_000);
         plan.load.keys = match faults {
             Scenario::Lite => LARGE_POOL,
@@ -77,7 +77,7 @@ impl Plan {
 
     /// Makes the locks a small pool, whose claims keep their selectors.
     pub(super) fn add_device_pool(&mut self, rand: &mut Rand) {
-        self.load.pool_ppm = rand.range(200_000, 600_000);
+        self.set_pool_load(rand.range(200_000, 600_000));
         self.load.sends_selectors = true;
         self.load.keys = 4;
         self.load.modes_ppm = 0;

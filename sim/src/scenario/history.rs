@@ -52,7 +52,7 @@ impl Plan {
         let mut plan =
             Self::draw_environments(*faults.unwrap_or(&Scenario::Rights), seed, &mut rand);
         plan.use_frequent_snapshots();
-        plan.load.pool_ppm = rand.range(200_000, 400_000);
+        plan.set_pool_load(rand.range(200_000, 400_000));
         plan.load.delay_ppm = 300_000;
         plan.load.sets_two_taints = true;
         plan.load.passes_gates = true;

@@ -117,6 +117,8 @@ const FRAME_SMALL: usize = 1 << 10;
 /// A read keeps its place at the leader for a round trip. With fewer places, distant servers confirm fewer reads
 /// than the clients send.
 const READS_FEW: usize = 4;
+/// The search of a pool takes hundreds of steps. At one step a round, searches would occupy few places all the time.
+const READ_WORK_FOR_POOLS: usize = 64;
 
 impl Plan {
     /// Makes clients patient enough for slow clusters. Otherwise they would only retry, and never
@@ -132,6 +134,15 @@ impl Plan {
             self.net.distance = self.net.distance.min(4 * MS);
         }
         self.host.limits = limits;
+    }
+
+    /// Lets this share of the requests use pools, and makes the servers fast enough for their searches.
+    pub(super) fn set_pool_load(&mut self, ppm: u64) {
+        self.load.pool_ppm = ppm;
+        let limits = &mut self.host.limits;
+        if limits.reads.is_some_and(|few| few < READS_FEW) {
+            limits.read_work = Some(READ_WORK_FOR_POOLS);
+        }
     }
 }
 
