@@ -52,7 +52,13 @@ impl Conversion {
 fn is_convertible(held: &HeldGrant) -> bool {
     let ends = matches!(held.life, Lifetime::Lease { .. } | Lifetime::Session);
     let is_plain = held.parts.iter().all(|it| it.key.kind() == KeyKind::Plain);
-    ends && is_plain && held.entries == 0 && !held.releasing && !held.forgotten
+    // A repeated answer shows the present capacity, which may have been lowered below the grant's permits.
+    let fits = |part: &Part| !matches!(part.mode, Mode::Permits { n, capacity } if n > capacity);
+    ends && is_plain
+        && held.parts.iter().all(fits)
+        && held.entries == 0
+        && !held.releasing
+        && !held.forgotten
 }
 
 impl Client {
