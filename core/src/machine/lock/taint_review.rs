@@ -10,14 +10,16 @@
 //! like a taint (`pool/eligibility.rs`).
 //!
 //! A review visits the claims that name a changed device, or all claims of the zone, a bounded number in each
-//! entry (rule 42). Meanwhile a claim is brought up to date when its turn comes and when it confirms an offer,
-//! and nothing is transferred to it before that.
+//! entry (rule 42). Meanwhile a claim is brought up to date when its turn comes, when a later claim would get its
+//! lock, and when it confirms an offer. Nothing is transferred to it before that.
 
+use super::grant::ClaimedLock;
 use crate::base::collections::record_table::Ref;
 use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
 use crate::machine::Machine;
 use crate::machine::store::records::{DeferredTask, Lock, Ticket};
+use crate::machine::store::wait_queue_order::QueueKey;
 use crate::protocol::answer::Refusal;
 use crate::protocol::command::Acquire;
 use crate::protocol::key::{Key, KeyKind, is_limit_counter};
@@ -27,11 +29,16 @@ use crate::protocol::worker_request::WorkerRequest;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
+use core::iter::successors;
 use core::mem::take;
 use core::ops::Bound::Excluded;
 
 /// What a search for a deadlock is charged, in keys of an entry's budget.
 const KEYS_A_DEADLOCK_SEARCH: usize = 32;
+
+/// How many of a queue's claims that are set aside are checked before a later claim is served. Serving one claim
+/// must take a bounded time, however many wait for a taint that stays.
+const SET_ASIDE_CHECKED_MAX: usize = 8;
 
 /// With more claims to select, a review visits all.
 pub(in crate::machine) const SELECTED_CLAIMS_MAX: usize = 1024;
@@ -197,20 +204,54 @@ impl Machine {
         if !self.taint_reviews.contains_key(&zone) {
             return Ok(());
         }
-        let locks = parts
-            .iter()
-            .filter_map(|part| self.locks.get(zone, part.key.as_bytes()));
-        let entries = locks.filter_map(|lock| self.queues.last(lock));
-        let mut last = entries.map(|at| self.ticket_of_queue_entry(at));
-        let returns = |ticket: &Ticket| {
-            ticket.lacks_usable_locks()
-                && self.is_ticket_alive(ticket)
-                && self.has_outdated_taints(ticket)
+        let has_returning_claim = |part: &Part| {
+            let Some(lock) = self.locks.find(zone, part.key.as_bytes()) else {
+                return false;
+            };
+            let last = self.queues.last(self.locks.at(lock));
+            let mut first = self.returning_claims_of(ClaimedLock::new(lock, part.mode));
+            last.is_some_and(|at| self.is_about_to_return(self.ticket_of_queue_entry(at)))
+                || first.next().is_some()
         };
-        match last.any(returns) {
+        match parts.iter().any(has_returning_claim) {
             true => Err(Refusal::Outdated),
             false => Ok(()),
         }
+    }
+
+    fn is_about_to_return(&self, ticket: &Ticket) -> bool {
+        ticket.lacks_usable_locks()
+            && self.is_ticket_alive(ticket)
+            && self.has_outdated_taints(ticket)
+    }
+
+    /// An earlier claim for one of the locks of `ticket` that a review is about to bring back. A review does not
+    /// follow the order of the queues, and a sweep or a changed device may bring back a later claim first.
+    pub(in crate::machine) fn find_earlier_returning_claim(
+        &self,
+        ticket: &Ticket,
+    ) -> Option<Ref<Ticket>> {
+        if !self.taint_reviews.contains_key(&ticket.zone) {
+            return None;
+        }
+        let turn = ticket.queue_key();
+        self.claimed_locks(ticket)
+            .filter_map(|claimed| self.returning_claims_of(claimed).next())
+            .find(|at| self.tickets.at(*at).queue_key_when_connected() < turn)
+    }
+
+    /// Those of the first claims without usable locks in a queue that a review is about to bring back.
+    fn returning_claims_of(&self, claimed: ClaimedLock) -> impl Iterator<Item = Ref<Ticket>> {
+        let queue = self.queues.for_lock(self.locks.at(claimed.lock));
+        let first = match self.queue_predecessor(QueueKey::FIRST_TAINTED, claimed) {
+            Some(before) => self.queues.next_entry(before),
+            None => queue.and_then(|queue| self.queues.first(queue)),
+        };
+        let first = first.filter(|_| self.level >= Level::VERSION_0_6);
+        successors(first, |at| self.queues.next_entry(*at))
+            .take(SET_ASIDE_CHECKED_MAX)
+            .map(|at| self.queues.entry(at).ticket)
+            .filter(|at| self.is_about_to_return(self.tickets.at(*at)))
     }
 
     /// Changes a claim for the present taints. The caller must then call [`Self::serve_marked_locks`].

@@ -231,6 +231,9 @@ impl Machine {
         if alive && !is_due {
             return;
         }
+        if alive && let Some(earlier) = self.find_earlier_returning_claim(ticket) {
+            return self.bring_back_before_serving(earlier, queue_at);
+        }
         if !self.try_spend_budget_on_ticket(at, dead_are_free && !alive) {
             self.defer_serving_queue(queue_at);
             return;
@@ -255,6 +258,15 @@ impl Machine {
             let ticket = self.tickets.at(at).id;
             self.events.push(Event::Offered { ticket });
         }
+    }
+
+    /// Gives a claim that was set aside its old turn, and has the queue served again afterwards.
+    fn bring_back_before_serving(&mut self, earlier: Ref<Ticket>, queue_at: Ref<WaitQueue>) {
+        if !self.try_spend_budget_on_ticket(earlier, false) {
+            return self.defer_serving_queue(queue_at);
+        }
+        self.marked_locks.push_back(self.queues.at(queue_at).lock);
+        self.apply_taints_to_ticket(earlier);
     }
 
     /// The capacity of a lock that was reduced below what this claim waits for. The claim would

@@ -75,6 +75,12 @@ impl QueueKey {
         ticket: TicketId::new(0),
     };
 
+    /// A turn before the claims that lack usable locks, and behind all others.
+    pub(in crate::machine) const FIRST_TAINTED: Self = Self {
+        class: QueueClass::Tainted,
+        ..Self::FIRST_SET_ASIDE
+    };
+
     /// What orders the claims that hold nothing and have a client, for snapshots.
     pub(in crate::machine) const fn to_numbers(self) -> (ClusterTime, TicketId) {
         (self.arrival, self.ticket)

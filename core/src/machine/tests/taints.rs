@@ -238,11 +238,18 @@ fn a_claim_that_the_review_has_not_reached_gets_no_tainted_lock() {
 
 #[test]
 fn a_new_claim_does_not_overtake_one_that_the_review_has_yet_to_bring_back() {
+    let staying = claim(&[("d/read", Exclusive), ("x", Shared)], 60_000);
+    check_new_claims_are_sent_back(&[staying.clone(), wait_for("d/read")]);
+    check_new_claims_are_sent_back(&[staying.clone(), wait_for("d/read"), staying]);
+}
+
+fn check_new_claims_are_sent_back(waiting: &[Operation]) {
     let mut world = slow_reviews().0;
     let read = acquire("d/read", Shared, LEASE, 0);
     world.granted(NONE, read.clone());
-    world.queued(NONE, claim(&[("d/read", Exclusive), ("x", Shared)], 60_000));
-    world.queued(NONE, wait_for("d/read"));
+    for claim in waiting {
+        world.queued(NONE, claim.clone());
+    }
     world.offers_after(taint(path("x"), "stays=yes"));
     world.offers_after(taint_prefix("d/", "freeze=audit"));
     while !world.machine.taint_reviews.is_empty() {
@@ -255,6 +262,29 @@ fn a_new_claim_does_not_overtake_one_that_the_review_has_yet_to_bring_back() {
     for claim in [read, Operation::Acquire(with_limits)] {
         assert_eq!(world.refusal_of(claim), Refusal::Outdated);
     }
+}
+
+/// A review visits the claims in the order of their IDs, which is not that of the queue.
+#[test]
+fn a_claim_that_a_review_brings_back_first_does_not_overtake_an_earlier_one() {
+    let mut world = slow_reviews().0;
+    let holder = world.granted(NONE, lease("d/shared")).fence;
+    for _ in 0..40 {
+        world.queued(NONE, wait_for("d/shared"));
+    }
+    let urgent = world.queued(NONE, with_priority(5, wait_for("d/shared"))).0;
+    let run_review = |world: &mut World, taints| {
+        let mut offered = world.offers_after(taint_prefix("d/", taints));
+        while !world.machine.taint_reviews.is_empty() {
+            offered.extend(offers(&world.advance(0)));
+        }
+        offered
+    };
+    run_review(&mut world, "freeze=audit");
+    assert_eq!(world.offers_after(release("d/shared", holder)), []);
+    let offered = run_review(&mut world, "");
+    assert!(offered.contains(&urgent));
+    assert!(world.gets_lock_on_confirm(urgent));
 }
 
 #[test]
