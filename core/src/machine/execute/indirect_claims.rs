@@ -458,6 +458,14 @@ impl Machine {
         if self.shared.access(zone) == Access::Frozen {
             return self.refuse_ticket(at, self.closed_zone_refusal(zone));
         }
+        let locks = parts.iter().filter_map(|part| {
+            let lock = self.locks.find(zone, part.key.as_bytes())?;
+            Some(ClaimedLock::new(lock, part.mode))
+        });
+        if let Some(earlier) = self.find_earlier_returning_claim(self.tickets.at(at), locks) {
+            self.spend_lock_budget(self.claimed_lock_count(earlier));
+            return self.bring_back_before_serving(earlier, queue);
+        }
         match self.find_earlier_worker(zone, queue_key, &parts) {
             Ok(Some(workers)) => {
                 self.marked_locks.push_front(self.queues.at(queue).lock);

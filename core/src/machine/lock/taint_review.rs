@@ -38,7 +38,7 @@ const KEYS_A_DEADLOCK_SEARCH: usize = 32;
 
 /// How many of a queue's claims that are set aside are checked before a later claim is served. Serving one claim
 /// must take a bounded time, however many wait for a taint that stays.
-const SET_ASIDE_CHECKED_MAX: usize = 8;
+pub(in crate::machine) const SET_ASIDE_CHECKED_MAX: usize = 8;
 
 /// With more claims to select, a review visits all.
 pub(in crate::machine) const SELECTED_CLAIMS_MAX: usize = 1024;
@@ -225,17 +225,18 @@ impl Machine {
             && self.has_outdated_taints(ticket)
     }
 
-    /// An earlier claim for one of the locks of `ticket` that a review is about to bring back. A review does not
-    /// follow the order of the queues, and a sweep or a changed device may bring back a later claim first.
+    /// A claim for one of `locks` that is earlier than `ticket`, and that a review is about to bring back. A review
+    /// does not follow the order of the queues, and a sweep or a changed device may bring back a later claim first.
     pub(in crate::machine) fn find_earlier_returning_claim(
         &self,
         ticket: &Ticket,
+        locks: impl Iterator<Item = ClaimedLock>,
     ) -> Option<Ref<Ticket>> {
         if !self.taint_reviews.contains_key(&ticket.zone) {
             return None;
         }
         let turn = ticket.queue_key();
-        self.claimed_locks(ticket)
+        locks
             .filter_map(|claimed| self.returning_claims_of(claimed).next())
             .find(|at| self.tickets.at(*at).queue_key_when_connected() < turn)
     }

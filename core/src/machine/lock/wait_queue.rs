@@ -231,8 +231,12 @@ impl Machine {
         if alive && !is_due {
             return;
         }
-        if alive && let Some(earlier) = self.find_earlier_returning_claim(ticket) {
-            return self.bring_back_before_serving(earlier, queue_at);
+        let earlier = self.find_earlier_returning_claim(ticket, self.claimed_locks(ticket));
+        if let Some(earlier) = earlier.filter(|_| alive) {
+            return match self.try_spend_budget_on_ticket(earlier, false) {
+                true => self.bring_back_before_serving(earlier, queue_at),
+                false => self.defer_serving_queue(queue_at),
+            };
         }
         if !self.try_spend_budget_on_ticket(at, dead_are_free && !alive) {
             self.defer_serving_queue(queue_at);
@@ -261,10 +265,11 @@ impl Machine {
     }
 
     /// Gives a claim that was set aside its old turn, and has the queue served again afterwards.
-    fn bring_back_before_serving(&mut self, earlier: Ref<Ticket>, queue_at: Ref<WaitQueue>) {
-        if !self.try_spend_budget_on_ticket(earlier, false) {
-            return self.defer_serving_queue(queue_at);
-        }
+    pub(in crate::machine) fn bring_back_before_serving(
+        &mut self,
+        earlier: Ref<Ticket>,
+        queue_at: Ref<WaitQueue>,
+    ) {
         self.marked_locks.push_back(self.queues.at(queue_at).lock);
         self.apply_taints_to_ticket(earlier);
     }

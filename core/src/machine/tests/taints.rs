@@ -3,6 +3,7 @@
 use super::limit_claims::offers;
 use super::*;
 use crate::base::limits::TAINTED_PREFIXES_MAX;
+use crate::machine::lock::taint_review::SET_ASIDE_CHECKED_MAX;
 use crate::protocol::answer::Table;
 use crate::protocol::command::Write;
 use alloc::format;
@@ -267,24 +268,56 @@ fn check_new_claims_are_sent_back(waiting: &[Operation]) {
 /// A review visits the claims in the order of their IDs, which is not that of the queue.
 #[test]
 fn a_claim_that_a_review_brings_back_first_does_not_overtake_an_earlier_one() {
+    let kinds = [wait_for("d/shared"), wait_with_limits("d/shared")];
+    for others in &kinds {
+        for urgent in &kinds {
+            assert!(is_urgent_claim_served_first(others, urgent, 0));
+        }
+    }
+}
+
+#[test]
+fn only_the_first_claims_that_are_set_aside_are_checked_before_a_claim_is_served() {
+    let claim = wait_for("d/shared");
+    let is_first = |staying| is_urgent_claim_served_first(&claim, &claim, staying);
+    assert!(is_first(SET_ASIDE_CHECKED_MAX - 1));
+    assert!(!is_first(SET_ASIDE_CHECKED_MAX));
+}
+
+fn wait_with_limits(name: &str) -> Operation {
+    let limits = Key::from_text("{repo=web}").unwrap().limited(1).unwrap();
+    let parts = [(path(name), Exclusive), (limits, Shared)].map(|(key, mode)| Part { key, mode });
+    Operation::Acquire(Acquire {
+        wait_ms: 60_000,
+        ..Acquire::of(LockSet::new(parts.into()).unwrap(), LEASE)
+    })
+}
+
+/// Lifts a taint from many claims for `d/shared`, of which the last has a priority. So many claims before it stay
+/// tainted.
+fn is_urgent_claim_served_first(others: &Operation, urgent: &Operation, staying: usize) -> bool {
     let mut world = slow_reviews().0;
     let holder = world.granted(NONE, lease("d/shared")).fence;
-    for _ in 0..40 {
-        world.queued(NONE, wait_for("d/shared"));
+    for _ in 0..staying {
+        let both = claim(&[("d/shared", Exclusive), ("x", Shared)], 60_000);
+        world.queued(NONE, with_priority(9, both));
     }
-    let urgent = world.queued(NONE, with_priority(5, wait_for("d/shared"))).0;
-    let run_review = |world: &mut World, taints| {
-        let mut offered = world.offers_after(taint_prefix("d/", taints));
+    for _ in 0..40 {
+        world.queued(NONE, others.clone());
+    }
+    let urgent = world.queued(NONE, with_priority(5, urgent.clone())).0;
+    let run_review = |world: &mut World, change| {
+        let mut offered = world.offers_after(change);
         while !world.machine.taint_reviews.is_empty() {
             offered.extend(offers(&world.advance(0)));
         }
         offered
     };
-    run_review(&mut world, "freeze=audit");
+    run_review(&mut world, taint(path("x"), "stays=yes"));
+    run_review(&mut world, taint_prefix("d/", "freeze=audit"));
     assert_eq!(world.offers_after(release("d/shared", holder)), []);
-    let offered = run_review(&mut world, "");
-    assert!(offered.contains(&urgent));
-    assert!(world.gets_lock_on_confirm(urgent));
+    run_review(&mut world, taint_prefix("d/", "")).contains(&urgent)
+        && world.gets_lock_on_confirm(urgent)
 }
 
 #[test]
