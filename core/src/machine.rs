@@ -43,7 +43,7 @@ use crate::entry::{Entry, EntryKind, LeadershipStart};
 use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::len_to_u64;
 use crate::protocol::log_codec::{self, CommandHeader};
-use access::waiting_claim_recheck::RecheckPass;
+use access::waiting_claim_recheck::{RecheckPass, RemovedUsers};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -237,8 +237,8 @@ pub struct Machine {
     applied_commands: BTreeMap<NodeId, AppliedCommands>,
     deferred: DeferredWork,
     recheck: Option<RecheckPass>,
-    /// The users whose bookings that pass ends.
-    removed_users: BTreeSet<Box<[u8]>>,
+    /// The users whose claims that pass ends.
+    removed_users: RemovedUsers,
     budget: WorkBudget,
     snapshots: SnapshotSchedule,
 

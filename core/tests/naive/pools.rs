@@ -396,7 +396,7 @@ impl Run {
 
     fn on_configured(&mut self, edit: Edit) {
         let config = self.machine.shared_config();
-        edit.apply_to(&mut self.lab, config);
+        edit.apply_to(&mut self.lab, config, self.machine.level());
         let change = &config.history().next_back().unwrap().change;
         self.marks
             .extend(name_of(change).filter(|_| !self.lab.claims.is_empty()));
@@ -449,6 +449,7 @@ impl Run {
             );
             claim.may_end = false;
         }
+        self.lab.removed_at_level_6.clear();
     }
 
     fn on_answer(&mut self, command: &Command, answer: &Answer) -> Option<Claim> {

@@ -118,7 +118,7 @@ impl Machine {
         let user = self
             .user_of_claim(ticket)
             .filter(|user| user.name.contains(&b'+'));
-        user.is_some_and(|user| self.removed_users.contains(&*user.name))
+        user.is_some_and(|user| self.is_claim_of_removed_user(ticket, &user.name))
     }
 
     /// Whether a claim is about to end, because its user has lost the right for it.

@@ -5,10 +5,14 @@
 //! confirmed, and when a lock is transferred to it. Its servers are checked before every offer.
 
 use crate::base::collections::record_table::Ref;
+use crate::base::feature_level::Level;
 use crate::base::ids::{TicketId, ZoneId};
-use crate::config::SharedConfig;
+use crate::config::{Rights, SharedConfig};
 use crate::machine::store::records::Ticket;
 use crate::machine::{LogPosition, Machine};
+use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Unbounded};
 
@@ -26,11 +30,17 @@ pub(in crate::machine) struct RecheckPass {
     pub(in crate::machine) needs_rerun: bool,
 }
 
+/// The users and signed-in names that a pass removes, each with the first claim ID after its removal. A user may
+/// return while the pass runs, and a later change extends the pass to the new claims. Below level 7 there is no ID,
+/// and those claims end too.
+pub(in crate::machine) type RemovedUsers = BTreeMap<Box<[u8]>, Option<TicketId>>;
+
 impl Machine {
     /// Begins a pass if the present entry has taken something from the configuration `old`.
     pub(in crate::machine) fn begin_claim_recheck_if_needed(&mut self, old: &SharedConfig) {
         let had = old.rights();
-        let has_removed_user = self.record_removed_users(had);
+        let end_id = LogPosition::first_after(self.applied.next()).ticket_id();
+        let has_removed_user = self.record_removed_users(had, end_id);
         let has = self.shared.rights();
         let rights = has_removed_user
             || has.missing_trust_rule_of(had).is_some()
@@ -43,11 +53,48 @@ impl Machine {
             self.recheck = Some(RecheckPass {
                 rights_lost: rights || running.rights_lost,
                 servers_lost: servers || running.servers_lost,
-                end_id: LogPosition::first_after(self.applied.next()).ticket_id(),
+                end_id,
                 last_checked: running.last_checked,
                 needs_rerun: self.recheck.is_some(),
             });
         }
+    }
+
+    /// Notes the users that a change from `old` has removed and the names that it has signed out. Returns whether
+    /// there are any. A rule such as `qa-*` may still cover them.
+    fn record_removed_users(&mut self, old: &Rights, end_id: TicketId) -> bool {
+        if self.level < Level::VERSION_0_5 {
+            return false;
+        }
+        let rights = self.shared.rights();
+        let mut removed = Vec::from_iter(
+            rights
+                .users_removed_since(old, self.stamp)
+                .into_iter()
+                .map(String::from),
+        );
+        removed.extend(
+            rights
+                .sign_outs_missing_in(old)
+                .flat_map(|record| rights.names_signed_out_by(record)),
+        );
+        let end_id = (self.level >= Level::VERSION_0_6).then_some(end_id);
+        self.removed_users.extend(
+            removed
+                .iter()
+                .map(|user| (Box::from(user.as_bytes()), end_id)),
+        );
+        !removed.is_empty()
+    }
+
+    /// Whether the running pass ends this claim because `user` was removed or signed out.
+    pub(in crate::machine) fn is_claim_of_removed_user(
+        &self,
+        ticket: &Ticket,
+        user: &[u8],
+    ) -> bool {
+        let removal = self.removed_users.get(user);
+        removal.is_some_and(|end_id| end_id.is_none_or(|end_id| ticket.id < end_id))
     }
 
     /// Checks the next claims, with about as many keys as an entry may free.

@@ -9,7 +9,7 @@
 use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::{Fence, RequestId, TicketId, ZoneId};
-use crate::config::{Rights, TrustRuleId, delegating_service_of};
+use crate::config::{TrustRuleId, delegating_service_of};
 use crate::machine::Machine;
 use crate::machine::store::records::{RequestOutcome, Ticket};
 use crate::protocol::answer::{Answer, Refusal};
@@ -131,29 +131,6 @@ impl Machine {
         }
     }
 
-    /// Notes the users that a change from `old` has removed and the names that it has signed out, for the pass over
-    /// the waiting claims. Returns whether there are any. A rule such as `qa-*` may still cover them.
-    pub(in crate::machine) fn record_removed_users(&mut self, old: &Rights) -> bool {
-        if self.level < Level::VERSION_0_5 {
-            return false;
-        }
-        let rights = self.shared.rights();
-        let mut removed = Vec::from_iter(
-            rights
-                .users_removed_since(old, self.stamp)
-                .into_iter()
-                .map(String::from),
-        );
-        removed.extend(
-            rights
-                .sign_outs_missing_in(old)
-                .flat_map(|record| rights.names_signed_out_by(record)),
-        );
-        self.removed_users
-            .extend(removed.iter().map(|user| Box::from(user.as_bytes())));
-        !removed.is_empty()
-    }
-
     pub(in crate::machine) fn is_booking_forbidden(&self, ticket: &Ticket) -> bool {
         ticket.booking_state().is_some_and(|state| {
             let user = core::str::from_utf8(self.user_name(ticket.user())).unwrap_or_default();
@@ -161,9 +138,7 @@ impl Machine {
                 return true;
             };
             rule.is_some_and(|rule| self.shared.rights().find_trust_rule(rule).is_none())
-                || self
-                    .removed_users
-                    .contains(delegating_service_of(user).as_bytes())
+                || self.is_claim_of_removed_user(ticket, delegating_service_of(user).as_bytes())
         })
     }
 

@@ -3,13 +3,14 @@
 use super::lock_records::{read_mode, read_priority, read_tags, write_mode};
 use super::primitives::{ReadResult, StateReader, StateWriter};
 use super::versions::{VERSION_WITH_ARRIVALS, VERSION_WITH_POOLS};
-use crate::base::ids::ZoneId;
+use crate::base::ids::{TicketId, ZoneId};
 use crate::base::limits::{
     COMMAND_BYTES_MAX, KEY_BYTES_MAX, OWNER_BYTES_MAX, PRINCIPAL_BYTES_MAX, SELECTOR_BYTES_MAX,
 };
 use crate::base::time::ClusterTime;
 use crate::config::TrustRuleId;
 use crate::machine::Machine;
+use crate::machine::access::waiting_claim_recheck::RemovedUsers;
 use crate::machine::delivery::booking::{BookingName, BookingState};
 use crate::machine::lock::pool::{
     DeviceSweep, PoolClass, PoolTerms, SWEPT_CLASSES_MAX, SweepScope,
@@ -35,6 +36,7 @@ const AFTER_WHOLE_PASS: u8 = 36;
 const SWEPT_CLASSES: u8 = 37;
 const NEXT_CLASSES: u8 = 38;
 const PARTIAL_PASS: u8 = 39;
+const REMOVED_BEFORE: u8 = 40;
 
 pub(super) fn write_pool_terms(to: &mut StateWriter<'_>, terms: Option<&PoolTerms>) {
     if let Some(terms) = terms {
@@ -171,17 +173,24 @@ pub(super) fn read_arrival(from: &mut StateReader<'_>) -> ReadResult<Option<Clus
     is_present.then(|| from.stamp()).transpose()
 }
 
-pub(super) fn write_removed_users(to: &mut StateWriter<'_>, users: &BTreeSet<Box<[u8]>>) {
-    for user in users {
+pub(super) fn write_removed_users(to: &mut StateWriter<'_>, users: &RemovedUsers) {
+    for (user, end_id) in users {
         to.u8(REMOVED_USER);
         to.string(user);
+        if let Some(end_id) = end_id {
+            to.u8(REMOVED_BEFORE);
+            to.u64(end_id.get());
+        }
     }
 }
 
-pub(super) fn read_removed_users(from: &mut StateReader<'_>) -> ReadResult<BTreeSet<Box<[u8]>>> {
-    let mut users = BTreeSet::new();
+pub(super) fn read_removed_users(from: &mut StateReader<'_>) -> ReadResult<RemovedUsers> {
+    let mut users = RemovedUsers::new();
     while from.skip_marker(REMOVED_USER, VERSION_WITH_POOLS)? {
-        users.insert(from.string(PRINCIPAL_BYTES_MAX)?.into());
+        let user = from.string(PRINCIPAL_BYTES_MAX)?.into();
+        let has_end = from.skip_marker(REMOVED_BEFORE, VERSION_WITH_ARRIVALS)?;
+        let end_id = has_end.then(|| from.u64()).transpose()?;
+        users.insert(user, end_id.map(TicketId::new));
     }
     Ok(users)
 }

@@ -21,7 +21,7 @@ pub(super) const VERSION_WITH_OWNERS: u16 = 14;
 pub(super) const VERSION_WITH_COUNTS: u16 = 15;
 /// Adds claims for pools, and waiting bookings.
 pub(super) const VERSION_WITH_POOLS: u16 = 16;
-/// Adds the arrival of grants, and passes over only some devices or claims.
+/// Adds the arrival of grants, and passes over only some devices, some claims, or the earlier claims of a user.
 pub(super) const VERSION_WITH_ARRIVALS: u16 = 17;
 /// The newest version.
 pub(super) const VERSION: u16 = VERSION_WITH_ARRIVALS;

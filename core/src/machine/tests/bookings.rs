@@ -2,6 +2,7 @@
 
 use super::device_dispatch::{NONE, any_phones, changed, phones, rule};
 use super::tag_edits::edit_taints;
+use super::taints::wait_for;
 use super::*;
 use crate::base::limits::WAIT_MS_MAX;
 use crate::config::{Access, Change, KeyHash};
@@ -155,6 +156,31 @@ fn it_ends_with_its_user_or_its_last_permission() {
             ));
             assert_eq!(world.settle_after(release), []);
         });
+    }
+}
+
+/// A later change extends the pass over the waiting claims to those that were made meanwhile.
+#[test]
+fn it_is_not_ended_by_an_earlier_removal_of_its_user() {
+    for level in [Level::VERSION_0_5, Level::LATEST] {
+        let mut world = World::with_phones_at(level, &["d/1"], &["d/*", "e/*"]);
+        world.configure(api_key(DAY_MS));
+        world.take_for_a_month("d/1");
+        for _ in 0..20 {
+            world.queued(NONE, wait_for("d/1"));
+        }
+        world.machine.limits.expiry_batch = 1;
+        for change in [Change::RemoveUser("ann".into()), api_key(2 * DAY_MS)] {
+            world.execute_with_events(NONE, world.config_command(change));
+        }
+        let Answer::BookingQueued { ticket, .. } = world.execute(key(1), booking(false)) else {
+            panic!("the device is taken");
+        };
+        world.restart();
+        assert!(world.machine.recheck.is_some());
+        world.configure(Change::Disallow(rule("a*", "e/*", 0)));
+        let view = world.machine.ticket_view(ZoneId::default(), ticket);
+        assert_eq!(view.is_some(), level == Level::LATEST, "{level:?}");
     }
 }
 

@@ -1,8 +1,9 @@
 //! Every kind of change of the configuration, and what it means for waiting claims.
 
-use super::access::{KEY_USERS, PATTERNS, Permission, SIGN_IN_USER, account_of};
+use super::access::{KEY_USERS, PATTERNS, Permission, SIGN_IN_USER, Settings, USERS, account_of};
 use super::oracle::Lab;
 use core::num::NonZeroU32;
+use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, NodeId, ZoneId};
 use tenure_core::base::limits::LEASE_MS_MAX;
 use tenure_core::base::time::TimeOfDay;
@@ -176,7 +177,7 @@ impl Edit {
     }
 
     /// Follows a change that was made. `config` is its result.
-    pub(super) fn apply_to(self, lab: &mut Lab, config: &SharedConfig) {
+    pub(super) fn apply_to(self, lab: &mut Lab, config: &SharedConfig, level: Level) {
         let before = lab.settings.clone();
         let settings = &mut lab.settings;
         let rights = config.rights();
@@ -216,17 +217,28 @@ impl Edit {
             | Self::SignOut
             | Self::Other { .. } => {}
         }
+        self.mark_ending_claims(lab, &before, level);
+    }
+
+    fn mark_ending_claims(self, lab: &mut Lab, before: &Settings, level: Level) {
+        let settings = &lab.settings;
+        let is_signed_out =
+            |user| matches!(self, Self::SignOut) && account_of(user) == SIGN_IN_USER;
+        let is_locked_out = |user| before.authenticates(user) && !settings.authenticates(user);
         for claim in &mut lab.claims {
-            let is_signed_out =
-                matches!(self, Self::SignOut) && account_of(claim.user) == SIGN_IN_USER;
-            claim.must_end |= is_signed_out;
-            claim.may_end |= is_signed_out;
-            let is_locked_out =
-                before.authenticates(claim.user) && !settings.authenticates(claim.user);
+            let loses_booking = claim.is_booking && is_locked_out(claim.user);
             claim.must_end |=
-                claim.is_booking && is_locked_out && !matches!(self, Self::RemoveKey(_));
-            claim.may_end |=
-                claim.is_booking && is_locked_out || !claim.is_surely_permitted(settings);
+                is_signed_out(claim.user) || loses_booking && !matches!(self, Self::RemoveKey(_));
+            claim.may_end |= is_signed_out(claim.user)
+                || loses_booking
+                || !claim.is_surely_permitted(settings)
+                || lab.removed_at_level_6.contains(claim.user)
+                    && (claim.is_booking || account_of(claim.user) == SIGN_IN_USER);
+        }
+        if level < Level::VERSION_0_6 {
+            let users = USERS.into_iter();
+            lab.removed_at_level_6
+                .extend(users.filter(|user| is_signed_out(user) || is_locked_out(user)));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The promise of pools, by comparing all claims with all devices. It knows of no candidates.
 
 use super::access::Settings;
+use std::collections::BTreeSet;
 use tenure_core::base::ids::{Fence, TicketId};
 use tenure_core::config::Access;
 
@@ -84,6 +85,9 @@ pub(super) struct Lab {
     /// In order of arrival.
     pub(super) claims: Vec<Claim>,
     pub(super) settings: Settings,
+    /// The users whose claims are still being ended, by the rule of level 6: a further change may end their new
+    /// claims too.
+    pub(super) removed_at_level_6: BTreeSet<&'static str>,
 }
 
 impl Lab {
