@@ -44,7 +44,6 @@ use crate::protocol::answer::{Answer, Event, Refusal};
 use crate::protocol::len_to_u64;
 use crate::protocol::log_codec::{self, CommandHeader};
 use access::waiting_claim_recheck::{RecheckPass, RemovedUsers};
-use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use delivery::applied_commands::AppliedCommands;

@@ -6,7 +6,6 @@
 //! The record of its request lives as long as the wait and the grant. So that record carries the booking's
 //! name, and a cancellation finds whichever of the two exists, but no other grant of the owner.
 
-use crate::base::feature_level::Level;
 use crate::base::hash::hash64;
 use crate::base::ids::{Fence, RequestId, TicketId, ZoneId};
 use crate::config::{TrustRuleId, delegating_service_of};
