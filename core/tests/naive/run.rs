@@ -199,12 +199,15 @@ impl World {
         after: &Observation,
         settled: bool,
     ) -> Result<(), Violation> {
-        // The model has no budget. Forgotten answers use up to half of the machine's, without an event.
-        let is_over_budget = !settled
-            && 2 * self.count_ended_keys(events) >= key_budget_for_commands(input.commands.len());
+        let ended_keys = self.count_ended_keys(events);
         let Some(model) = &mut self.model else {
             return Ok(());
         };
+        // The model has no budget. Work without an event uses up to half of the machine's, or more if
+        // several zones forget their answers together.
+        let budget = key_budget_for_commands(input.commands.len());
+        let other_work = model.count_due_answers(after.now).max(budget / 2);
+        let is_over_budget = !settled && ended_keys + other_work >= budget;
         // A re-entrant grant asks for the next entry, whose work a later command may do. Meanwhile a
         // full zone may send a command back to its server.
         let has = |condition: fn(&Answer) -> bool| {

@@ -39,6 +39,14 @@ impl Model {
         self.zones.iter().all(|zone| !zone.late)
     }
 
+    /// How many remembered answers all zones forget at this time.
+    pub(crate) fn count_due_answers(&self, now: Nanos) -> usize {
+        let answers = self.zones.iter().flat_map(|zone| &zone.keyed);
+        answers
+            .filter(|answer| answer.until.is_some_and(|until| until <= now))
+            .count()
+    }
+
     /// The next deadline.
     pub(crate) fn next_deadline(&self) -> Option<Nanos> {
         let zones = self.zones.iter();
