@@ -149,13 +149,23 @@ impl QueueOrderChecker {
 
     /// A ticket was granted or offered its locks.
     pub fn on_served(&mut self, ticket: TicketId, errors: &mut Violations) {
+        self.on_served_past(ticket, &[], errors);
+    }
+
+    /// Like [`Self::on_served`], while the `paused` tickets let others go first.
+    pub fn on_served_past(
+        &mut self,
+        ticket: TicketId,
+        paused: &[TicketId],
+        errors: &mut Violations,
+    ) {
         let Some((zone, turn, parts)) = self.by_ticket.get(&ticket) else {
             return;
         };
         if !self.served.insert(ticket) || self.disconnected.contains(&ticket) {
             return;
         }
-        let passed = |part: &Part| self.first_overtaken(*zone, &part.key, *turn, part.mode);
+        let passed = |part: &Part| self.first_overtaken(*zone, part, *turn, paused);
         if let Some(wanted) = self.any_of.get(&ticket) {
             let first = parts.iter().filter(|part| passed(part).is_none());
             errors.check(first.count() >= *wanted, "first come, first served", || {
@@ -176,13 +186,15 @@ impl QueueOrderChecker {
     fn first_overtaken(
         &self,
         zone: ZoneId,
-        key: &Key,
+        part: &Part,
         turn: QueuePosition,
-        mode: Mode,
+        paused: &[TicketId],
     ) -> Option<QueuePosition> {
-        let line = self.queues.get(&(zone, key.clone()))?;
-        let mut before = line.range(..turn);
-        let passed = before.find(|(_, other)| !are_modes_compatible(mode, **other))?;
+        let line = self.queues.get(&(zone, part.key.clone()))?;
+        let mut before = line
+            .range(..turn)
+            .filter(|(QueuePosition(.., ticket), _)| !paused.contains(ticket));
+        let passed = before.find(|(_, other)| !are_modes_compatible(part.mode, **other))?;
         Some(*passed.0)
     }
 
@@ -220,7 +232,7 @@ impl QueueOrderChecker {
         errors: &mut Violations,
     ) {
         for part in parts.iter() {
-            let passed = self.first_overtaken(zone, &part.key, turn, part.mode);
+            let passed = self.first_overtaken(zone, part, turn, &[]);
             errors.check(passed.is_none(), "first come, first served", || {
                 format!("{:?} was granted at once past {passed:?}", part.key)
             });

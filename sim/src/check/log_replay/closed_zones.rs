@@ -132,6 +132,18 @@ impl LogReplay {
         });
     }
 
+    /// The waiting bookings that are set aside until their zone opens.
+    pub(super) fn bookings_in_frozen_zones(&self) -> Vec<TicketId> {
+        let bookings = self
+            .tickets
+            .iter()
+            .filter(|(_, claim)| claim.acquire().is_some_and(|acquire| acquire.detached));
+        bookings
+            .map(|(ticket, _)| *ticket)
+            .filter(|ticket| self.is_ticket_zone_frozen(*ticket))
+            .collect()
+    }
+
     pub(super) fn is_ticket_zone_frozen(&self, ticket: TicketId) -> bool {
         let claim = self.tickets.get(&ticket);
         claim.is_some_and(|claim| self.closed.access(claim.command.zone) == Access::Frozen)

@@ -71,7 +71,9 @@ impl LogReplay {
         match answer {
             Answer::Granted(grant) if self.is_live_grant(grant) => {
                 marks.hit(Mark::ReenteredFromLine);
-                self.queue_order.on_served(ticket, errors);
+                // Only a claim that re-enters is served in a frozen zone.
+                let paused = self.bookings_in_frozen_zones();
+                self.queue_order.on_served_past(ticket, &paused, errors);
                 self.queue_order.on_ticket_ended(ticket);
                 if let Some(claim) = &claim {
                     self.on_reentered(&claim.command, grant, errors);
