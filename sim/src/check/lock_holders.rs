@@ -652,24 +652,35 @@ impl LockChecker {
         if unsaid == budget {
             return;
         }
-        let late = |deadline: ClusterTime| grace.extend_deadline(deadline) < stamp;
-        let is_over = |live: &LiveGrant| match live.revoked_end {
+        let first = self.overdue_grant(stamp);
+        errors.check(first.is_none(), "leases end in time", || {
+            format!("{first:?} is overdue at {stamp:?}")
+        });
+        let first = self.overdue_session(stamp);
+        errors.check(first.is_none(), "sessions end in time", || {
+            format!("{first:?} is overdue at {stamp:?}")
+        });
+    }
+
+    /// Whether a grant or a session should have ended before `stamp`.
+    pub fn is_anything_overdue(&self, stamp: ClusterTime) -> bool {
+        self.overdue_grant(stamp).is_some() || self.overdue_session(stamp).is_some()
+    }
+
+    fn overdue_grant(&self, stamp: ClusterTime) -> Option<(&(ZoneId, Fence), &LiveGrant)> {
+        let late = |deadline: ClusterTime| self.grace.extend_deadline(deadline) < stamp;
+        self.live.iter().find(|(_, live)| match live.revoked_end {
             // The end of a renewed grant is told in whole milliseconds.
             Some(last) => {
                 let reported = live.deadline.map_or(last, |deadline| after_ms(deadline, 1));
                 late(last.min(reported))
             }
             None => live.deadline.is_some_and(late),
-        };
-        let mut overdue = self.live.iter().filter(|(_, live)| is_over(live));
-        let first = overdue.next();
-        errors.check(first.is_none(), "leases end in time", || {
-            format!("{first:?} is overdue at {stamp:?}")
-        });
+        })
+    }
+
+    fn overdue_session(&self, stamp: ClusterTime) -> Option<(&SessionId, &Session)> {
         let mut sessions = self.sessions.iter();
-        let first = sessions.find(|(_, session)| late(session.latest_end()));
-        errors.check(first.is_none(), "sessions end in time", || {
-            format!("{first:?} is overdue at {stamp:?}")
-        });
+        sessions.find(|(_, session)| self.grace.extend_deadline(session.latest_end()) < stamp)
     }
 }

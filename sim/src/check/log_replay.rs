@@ -119,6 +119,8 @@ pub struct LogReplay {
     pub items: ItemChecker,
     /// Whether a command has used limits or work queues.
     has_work: bool,
+    /// How many entries in a row have left something overdue while they reviewed taints.
+    entries_behind_review: usize,
     /// The static grants of which no client has heard.
     pub static_grants: StaticGrantChecker,
     /// The requests, and what servers promised about them.
@@ -213,6 +215,7 @@ impl LogReplay {
             permits: LimitChecker::default(),
             items: ItemChecker::default(),
             has_work: false,
+            entries_behind_review: 0,
             static_grants: StaticGrantChecker::default(),
             not_applied: NotAppliedChecker::default(),
             deadlines: DeadlineChecker::default(),

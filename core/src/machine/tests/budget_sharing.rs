@@ -1,5 +1,6 @@
 //! Zones, expiry and left-over work share the budget of an entry (rule 42).
 
+use super::taints::taint_prefix;
 use super::*;
 use crate::base::limits::{EXPIRY_BATCH_MAX, key_budget_for_commands};
 use crate::protocol::log_codec;
@@ -74,6 +75,44 @@ fn a_lease_passes_on_at_once_beside_any_backlog() {
         }
         assert!(entries_until_offer(Level::IN_TIME, backlog, 0) >= 8);
     }
+}
+
+/// Begins a review of taints that searches for a deadlock for each claim, since their session has several.
+fn backlog_of_deadlock_searches(world: &mut World) {
+    let life = Lifetime::Lease { ttl_ms: 600_000 };
+    world.granted(RetryIdentity::None, acquire("crowd", Exclusive, life, 0));
+    session_with(world, Lifetime::Session, |_| "crowd".into());
+    world.offers_after(taint_prefix("crowd", "freeze=audit"));
+    while !world.machine.taint_reviews.is_empty() {
+        world.advance(0);
+    }
+    world.offers_after(taint_prefix("crowd", ""));
+}
+
+/// One search takes the whole budget of an entry with one command, if the review has the first turn.
+#[test]
+fn a_review_of_taints_delays_expiry_by_two_entries_at_most() {
+    let mut world = World::new();
+    let count = 20;
+    for nth in 1..=count {
+        let life = Lifetime::Lease { ttl_ms: 1000 * nth };
+        let claim = acquire(&format!("quiet/{nth}"), Exclusive, life, 0);
+        world.granted(RetryIdentity::None, claim);
+    }
+    backlog_of_deadlock_searches(&mut world);
+    let delays = (1..=count).map(|_| {
+        world.ms += 1000;
+        let has_lost_lease = |_: &usize| {
+            let (_, events) = world.execute_with_events(RetryIdentity::None, lease("crowd"));
+            events
+                .iter()
+                .any(|event| matches!(event, Event::Lost { .. }))
+        };
+        (0..100).find(has_lost_lease).expect("the lease ends")
+    });
+    let longest = delays.max().unwrap();
+    assert!((1..=2).contains(&longest), "{longest}");
+    assert!(!world.machine.taint_reviews.is_empty());
 }
 
 #[test]

@@ -17,6 +17,9 @@ use tenure_core::query::{self, ItemQuery, ItemView, LimitQuery, Paging};
 /// At the end of a run workers report at once. An older grant is left from before, and may rightly
 /// keep channels waiting.
 const AT_ONCE: Duration = Duration::from_millis(500);
+/// A review of taints can use all room of an entry with one search for a deadlock, so expiry has to wait until it has the
+/// first turn (rule 42). Among up to six turns, each is first at least once in eight entries.
+const ENTRIES_BEHIND_REVIEW_MAX: usize = 7;
 
 /// Whether a command makes the machine use counters or items.
 pub(super) fn is_limit_or_item_command(command: &Command) -> bool {
@@ -30,11 +33,19 @@ impl LogReplay {
     /// How many more keys an entry with so many commands could have ended, if its events used `spent`.
     /// Counters, items, pools and reviews of taints use room without an event, which matters only if entries have little.
     pub(super) fn remaining_entry_budget(
-        &self,
+        &mut self,
         spent: usize,
         commands: usize,
         has_reviewed_taints: bool,
     ) -> usize {
+        self.entries_behind_review =
+            match has_reviewed_taints && self.locks.is_anything_overdue(self.stamp) {
+                true => self.entries_behind_review + 1,
+                false => 0,
+            };
+        if (1..=ENTRIES_BEHIND_REVIEW_MAX).contains(&self.entries_behind_review) {
+            return 0;
+        }
         if (self.has_work || self.devices.is_in_use || has_reviewed_taints)
             && self.limits.expiry_batch < EXPIRY_BATCH_MAX
         {
