@@ -204,9 +204,11 @@ impl World {
             return Ok(());
         };
         // The model has no budget. Work without an event uses up to half of the machine's, or more if
-        // several zones forget their answers together.
+        // many answers and lock delays end together.
         let budget = key_budget_for_commands(input.commands.len());
-        let other_work = model.count_due_answers(after.now).max(budget / 2);
+        let other_work = model
+            .count_due_answers_and_delays(after.now)
+            .max(budget / 2);
         let is_over_budget = !settled && ended_keys + other_work >= budget;
         // A re-entrant grant asks for the next entry, whose work a later command may do. Meanwhile a
         // full zone may send a command back to its server.
@@ -237,7 +239,8 @@ impl World {
         }
         agrees?;
         let due = self.machine.next_deadline().map(|due| due.as_nanos());
-        let is_early = !settled && leaves_work;
+        // What an entry leaves for the next one may be invisible, like an answer to forget.
+        let is_early = !settled && leaves_work || is_over_budget;
         let done = settled == model.is_settled() || is_early;
         let on_time = !done || !settled || due == model.next_deadline();
         invariants::ensure(on_time && done, "nothing ends late", || {
@@ -252,7 +255,10 @@ impl World {
     fn count_ended_keys(&self, events: &[Event]) -> usize {
         let keys_of = |event: &Event| match event {
             Event::Lost { keys, .. } => keys.len(),
-            Event::Ended { ticket, .. } => {
+            // To offer a claim its locks, or to pass it over, costs as much as to end it.
+            Event::Ended { ticket, .. }
+            | Event::Offered { ticket }
+            | Event::PassedOver { ticket } => {
                 let mut claims = self.before.tickets.iter();
                 let claim = claims.find(|(_, id, _)| id == ticket);
                 claim.map_or(0, |(.., view)| view.parts.count())

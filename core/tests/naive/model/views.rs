@@ -39,12 +39,13 @@ impl Model {
         self.zones.iter().all(|zone| !zone.late)
     }
 
-    /// How many remembered answers all zones forget at this time.
-    pub(crate) fn count_due_answers(&self, now: Nanos) -> usize {
+    /// How many stored answers, and locks that stayed closed after their grant, end by this time.
+    pub(crate) fn count_due_answers_and_delays(&self, now: Nanos) -> usize {
         let answers = self.zones.iter().flat_map(|zone| &zone.keyed);
-        answers
-            .filter(|answer| answer.until.is_some_and(|until| until <= now))
-            .count()
+        let answers = answers.filter(|answer| answer.until.is_some_and(|until| until <= now));
+        let delays = self.zones.iter().flat_map(|zone| &zone.lost);
+        let delays = delays.filter(|lost| lost.until <= now);
+        answers.count() + delays.map(|lost| lost.grant.parts.count()).sum::<usize>()
     }
 
     /// The next deadline.
