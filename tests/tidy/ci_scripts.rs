@@ -77,3 +77,18 @@ fn the_shared_checkout_gets_the_files_of_each_caller_and_keeps_the_times_of_the_
     let folder = format!("{}/shared-checkout", env!("CARGO_TARGET_TMPDIR"));
     run("tests/tidy/shared_checkout", &[&folder], "");
 }
+
+/// Otherwise each step of `.ci/run` would run all tests, and without its settings.
+#[test]
+fn the_runner_recognizes_the_test_programs_that_cargo_builds() {
+    let lists_tests = |part| {
+        let mut runner = Command::new(source::root().join(".ci/test-runner"));
+        runner.arg(std::env::current_exe().expect("a process knows its program"));
+        runner.arg("--list").env("TENURE_TEST_PART", part);
+        runner.env("CARGO_PKG_NAME", env!("CARGO_PKG_NAME"));
+        let output = runner.env_remove("TENURE_TEST_PACKAGES").output();
+        !output.expect("it runs").stdout.is_empty()
+    };
+    assert!(lists_tests("others"));
+    assert!(!lists_tests("core"));
+}
