@@ -74,7 +74,9 @@ export async function passGate(client, run, signal) {
     try {
         await client.request("POST", pathOf(run.gate, ":gate"), { body: { fence: run.number }, signal });
     } catch (error) {
-        if (hasCode(error, "not-held")) throw new Error("the number of newest is too high: use github.run_number");
+        if (hasCode(error, "not-held")) {
+            throw new Error("the number of newest is too high: use github.run_number", { cause: error });
+        }
         throw hasCode(error, "fence-behind") ? new Outdated(run) : error;
     }
 }

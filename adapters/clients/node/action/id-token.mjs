@@ -22,7 +22,8 @@ export async function requestIdToken(audience, signal) {
         try {
             return await requestOnce(url, signal);
         } catch (error) {
-            if (attempt === ATTEMPTS) throw new Error(`GitHub gives no ID token: ${messageOf(error)}`);
+            if (attempt === ATTEMPTS)
+                throw new Error(`GitHub gives no ID token: ${messageOf(error)}`, { cause: error });
             await setTimeout(attempt * RETRY_MS, undefined, { signal });
         }
     }

@@ -123,7 +123,7 @@ async function acquire() {
     } catch (error) {
         if (hasCode(error, "owned")) {
             const advice = "give each attempt and each job of a matrix its own owner, or continue the grant with fence";
-            throw new Error(`the owner ${inputs.owner} holds the lock already: ${advice}`);
+            throw new Error(`the owner ${inputs.owner} holds the lock already: ${advice}`, { cause: error });
         }
         if (!(error instanceof Outdated && inputs.skipsOutdated)) throw error;
         log(error.message);

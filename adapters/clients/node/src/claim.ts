@@ -2,7 +2,6 @@
 import { CLEANUP_MS, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease, type LeaseTerms } from "./lease.js";
-import { merged } from "./objects.js";
 import type { AcquireLocksRequest, GrantBody, RenewedBody, TakeItemRequest } from "./openapi.js";
 import type { Answer } from "./net/outcome.js";
 import { DAY_MS, now, span } from "./time.js";
@@ -37,7 +36,7 @@ export async function acquire(transport: Transport, withdrawals: Withdrawals, gi
     const { timeout } = given;
     const wait = Math.min(given.wait, timeout);
     const verdict = wait > 0 || timeout === 0 ? VERDICT_MS : 0;
-    const claim = merged(given, { wait, deadline: now() + Math.max(timeout, wait + verdict) });
+    const claim = { ...given, wait, deadline: now() + Math.max(timeout, wait + verdict) };
     const end = now() + wait;
     for (;;) {
         claim.signal?.throwIfAborted();
@@ -78,7 +77,7 @@ async function claimWithKey(
     const body = () => {
         sent = Math.min(sent, now()); // the time before its first turn does not count against the lease
         const wait = span(Math.min(rest(), isLong ? WAIT_MS_MAX : SHORT_WAIT_MS_MAX));
-        return merged(claim.fields, { ttl: ttl === Infinity ? "none" : span(ttl), wait });
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait };
     };
     const send = () => transport.send<GrantBody>({ method: "POST", path, body, key, wait: rest(), signal, deadline });
     const { body: grant } = await send().catch((error: unknown) => {

@@ -4,7 +4,6 @@ import { Attachment } from "./attachment.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import type { Log } from "./log.js";
 import { lockPath } from "./names.js";
-import { merged } from "./objects.js";
 import type { GrantBody, RenewedBody } from "./openapi.js";
 import type { Answer } from "./net/outcome.js";
 import { now, onResume, span, timerMillis } from "./time.js";
@@ -173,7 +172,7 @@ export class Lease {
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send<Body>(verb: string, request: Omit<Request, "path" | "token">): Promise<Answer<Body>> {
         const { lock, token } = this.grant;
-        const answer = this.transport.send<Body>(merged(request, { path: lockPath(lock) + verb, token }));
+        const answer = this.transport.send<Body>({ ...request, path: lockPath(lock) + verb, token });
         if (request.isCleanup) this.transport.cleanups.add(answer);
         return answer;
     }

@@ -14,12 +14,11 @@ test("`import` and `require` give the same classes", () => {
     assert.deepEqual([required.Client, required.LockLost, required.startServer], [Client, LockLost, startServer]);
 });
 
-test("`require` needs no support for ES modules, which Jest and Node.js 20.5 lack", async () => {
-    const flags = ["--no-experimental-require-module"].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
+test("`require` needs no support for ES modules, which Jest lacks", async () => {
     const program = `
     const require = (await import("node:module")).createRequire(process.cwd() + "/");
     console.log(require("tenure").Client === tenure.Client);`;
-    assert.equal(await runProgram(program, ...flags), "true\n");
+    assert.equal(await runProgram(program, "--no-require-module"), "true\n");
 });
 
 test("bundlers get ES modules with the same names", async () => {

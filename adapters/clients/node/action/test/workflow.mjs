@@ -290,8 +290,8 @@ export class Workflow {
         return hasPassed;
     }
 
-    /** Returns the line that the worker prints for this command.
-     * @type {(command: string) => Promise<string>} */
+    /** Returns the line that the worker prints for this command, or nothing if it has ended.
+     * @type {(command: string) => Promise<string | undefined>} */
     async #ask(command) {
         this.#worker.stdin.write(`${command}\0`);
         return (await this.#answers.next()).value;

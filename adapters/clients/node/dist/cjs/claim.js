@@ -7,7 +7,6 @@ exports.adopt = adopt;
 const abort_js_1 = require("./abort.js");
 const errors_js_1 = require("./errors.js");
 const lease_js_1 = require("./lease.js");
-const objects_js_1 = require("./objects.js");
 const time_js_1 = require("./time.js");
 const request_js_1 = require("./net/request.js");
 /** The longest wait that the servers accept. */
@@ -27,7 +26,7 @@ async function acquire(transport, withdrawals, given) {
     const { timeout } = given;
     const wait = Math.min(given.wait, timeout);
     const verdict = wait > 0 || timeout === 0 ? VERDICT_MS : 0;
-    const claim = (0, objects_js_1.merged)(given, { wait, deadline: (0, time_js_1.now)() + Math.max(timeout, wait + verdict) });
+    const claim = { ...given, wait, deadline: (0, time_js_1.now)() + Math.max(timeout, wait + verdict) };
     const end = (0, time_js_1.now)() + wait;
     for (;;) {
         claim.signal?.throwIfAborted();
@@ -63,7 +62,7 @@ async function claimWithKey(transport, claim, key, until) {
     const body = () => {
         sent = Math.min(sent, (0, time_js_1.now)()); // the time before its first turn does not count against the lease
         const wait = (0, time_js_1.span)(Math.min(rest(), isLong ? WAIT_MS_MAX : SHORT_WAIT_MS_MAX));
-        return (0, objects_js_1.merged)(claim.fields, { ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait });
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : (0, time_js_1.span)(ttl), wait };
     };
     const send = () => transport.send({ method: "POST", path, body, key, wait: rest(), signal, deadline });
     const { body: grant } = await send().catch((error) => {

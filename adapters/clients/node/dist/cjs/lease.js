@@ -7,7 +7,6 @@ const abort_js_1 = require("./abort.js");
 const attachment_js_1 = require("./attachment.js");
 const errors_js_1 = require("./errors.js");
 const names_js_1 = require("./names.js");
-const objects_js_1 = require("./objects.js");
 const time_js_1 = require("./time.js");
 /** The cluster's clock may run fast by 0.05 %, and the client's slow by as much. */
 const TRUSTED = 0.999;
@@ -140,7 +139,7 @@ class Lease {
     /** Sends a request with the grant's token. `verb` follows the lock's path. */
     send(verb, request) {
         const { lock, token } = this.grant;
-        const answer = this.transport.send((0, objects_js_1.merged)(request, { path: (0, names_js_1.lockPath)(lock) + verb, token }));
+        const answer = this.transport.send({ ...request, path: (0, names_js_1.lockPath)(lock) + verb, token });
         if (request.isCleanup)
             this.transport.cleanups.add(answer);
         return answer;

@@ -1,7 +1,6 @@
 import { CLEANUP_MS, within } from "./abort.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { Lease } from "./lease.js";
-import { merged } from "./objects.js";
 import { DAY_MS, now, span } from "./time.js";
 import { newKey } from "./net/request.js";
 const WAIT_MS_MAX = 30 * DAY_MS;
@@ -14,7 +13,7 @@ export async function acquire(transport, withdrawals, given) {
     const { timeout } = given;
     const wait = Math.min(given.wait, timeout);
     const verdict = wait > 0 || timeout === 0 ? VERDICT_MS : 0;
-    const claim = merged(given, { wait, deadline: now() + Math.max(timeout, wait + verdict) });
+    const claim = { ...given, wait, deadline: now() + Math.max(timeout, wait + verdict) };
     const end = now() + wait;
     for (;;) {
         claim.signal?.throwIfAborted();
@@ -47,7 +46,7 @@ async function claimWithKey(transport, claim, key, until) {
     const body = () => {
         sent = Math.min(sent, now());
         const wait = span(Math.min(rest(), isLong ? WAIT_MS_MAX : SHORT_WAIT_MS_MAX));
-        return merged(claim.fields, { ttl: ttl === Infinity ? "none" : span(ttl), wait });
+        return { ...claim.fields, ttl: ttl === Infinity ? "none" : span(ttl), wait };
     };
     const send = () => transport.send({ method: "POST", path, body, key, wait: rest(), signal, deadline });
     const { body: grant } = await send().catch((error) => {

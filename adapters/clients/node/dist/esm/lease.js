@@ -2,7 +2,6 @@ import { LazyAbort, onAbort } from "./abort.js";
 import { Attachment } from "./attachment.js";
 import { LockLost, TenureError, hasCode } from "./errors.js";
 import { lockPath } from "./names.js";
-import { merged } from "./objects.js";
 import { now, onResume, span, timerMillis } from "./time.js";
 const TRUSTED = 0.999;
 const STOP_MS = 4000;
@@ -115,7 +114,7 @@ export class Lease {
     }
     send(verb, request) {
         const { lock, token } = this.grant;
-        const answer = this.transport.send(merged(request, { path: lockPath(lock) + verb, token }));
+        const answer = this.transport.send({ ...request, path: lockPath(lock) + verb, token });
         if (request.isCleanup)
             this.transport.cleanups.add(answer);
         return answer;

@@ -4,7 +4,6 @@ import { Cleanups } from "../cleanups.js";
 import { TenureError, Unavailable, refusal } from "../errors.js";
 import { checkIsolation } from "../isolation.js";
 import type { Log } from "../log.js";
-import { merged } from "../objects.js";
 import type { Settings } from "../settings/settings.js";
 import { DAY_MS, now, span } from "../time.js";
 import { Directory } from "./directory.js";
@@ -285,9 +284,8 @@ export class Transport {
         const isNewForm = !isRaw && !isOldForm;
         const asksAgain = isNewForm && askAgain > 0;
         const path = this.pathOf(isNewForm ? withNamesInQuery(request.path) : request.path);
-        const fields: unknown = typeof request.body === "function" ? request.body() : request.body;
-        const body =
-            request.body && JSON.stringify(asksAgain ? merged(fields!, { ask_again: span(askAgain) }) : fields);
+        const fields = typeof request.body === "function" ? (request.body() as object) : request.body;
+        const body = request.body && JSON.stringify(asksAgain ? { ...fields, ask_again: span(askAgain) } : fields);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
         const headers = this.#directory.headersFor(server);
         if (token) headers["lock-token"] = token;

@@ -1,4 +1,4 @@
-// A connection through a forward proxy. The agents of Node.js 20 cannot make one.
+// A connection through a forward proxy, with errors that tell its refusals from those of the server.
 import { request } from "node:http";
 import type { Socket } from "node:net";
 import { portOf } from "../settings/address.js";

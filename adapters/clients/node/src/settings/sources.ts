@@ -182,7 +182,7 @@ function addressList(name: string, value: TomlValue): string | undefined {
     try {
         addressesOf(texts, { isNative: false });
     } catch (error) {
-        throw new TypeError(`${name}: ${(error as Error).message}`);
+        throw new TypeError(`${name}: ${(error as Error).message}`, { cause: error });
     }
     return bare(texts.join());
 }

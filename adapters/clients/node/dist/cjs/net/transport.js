@@ -6,7 +6,6 @@ const abort_js_1 = require("../abort.js");
 const cleanups_js_1 = require("../cleanups.js");
 const errors_js_1 = require("../errors.js");
 const isolation_js_1 = require("../isolation.js");
-const objects_js_1 = require("../objects.js");
 const time_js_1 = require("../time.js");
 const directory_js_1 = require("./directory.js");
 const failures_js_1 = require("./failures.js");
@@ -283,7 +282,7 @@ class Transport {
         const asksAgain = isNewForm && askAgain > 0;
         const path = this.pathOf(isNewForm ? (0, paths_js_1.withNamesInQuery)(request.path) : request.path);
         const fields = typeof request.body === "function" ? request.body() : request.body;
-        const body = request.body && JSON.stringify(asksAgain ? (0, objects_js_1.merged)(fields, { ask_again: (0, time_js_1.span)(askAgain) }) : fields);
+        const body = request.body && JSON.stringify(asksAgain ? { ...fields, ask_again: (0, time_js_1.span)(askAgain) } : fields);
         const isRelease = method === "DELETE" && token !== undefined; // whose late copy is harmless
         const headers = this.#directory.headersFor(server);
         if (token)

@@ -2,7 +2,7 @@
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.ProxyRejection = exports.ProxyFailure = void 0;
 exports.openTunnel = openTunnel;
-// A connection through a forward proxy. The agents of Node.js 20 cannot make one.
+// A connection through a forward proxy, with errors that tell its refusals from those of the server.
 const node_http_1 = require("node:http");
 const address_js_1 = require("../settings/address.js");
 /** The proxy has not connected the client to the server. */

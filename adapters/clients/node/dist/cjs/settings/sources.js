@@ -171,7 +171,7 @@ function addressList(name, value) {
         (0, address_js_1.addressesOf)(texts, { isNative: false });
     }
     catch (error) {
-        throw new TypeError(`${name}: ${error.message}`);
+        throw new TypeError(`${name}: ${error.message}`, { cause: error });
     }
     return (0, text_js_1.bare)(texts.join());
 }

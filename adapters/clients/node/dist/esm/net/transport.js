@@ -2,7 +2,6 @@ import { throwIfAborted, within } from "../abort.js";
 import { Cleanups } from "../cleanups.js";
 import { TenureError, Unavailable, refusal } from "../errors.js";
 import { checkIsolation } from "../isolation.js";
-import { merged } from "../objects.js";
 import { DAY_MS, now, span } from "../time.js";
 import { Directory } from "./directory.js";
 import { Failures } from "./failures.js";
@@ -258,7 +257,7 @@ export class Transport {
         const asksAgain = isNewForm && askAgain > 0;
         const path = this.pathOf(isNewForm ? withNamesInQuery(request.path) : request.path);
         const fields = typeof request.body === "function" ? request.body() : request.body;
-        const body = request.body && JSON.stringify(asksAgain ? merged(fields, { ask_again: span(askAgain) }) : fields);
+        const body = request.body && JSON.stringify(asksAgain ? { ...fields, ask_again: span(askAgain) } : fields);
         const isRelease = method === "DELETE" && token !== undefined;
         const headers = this.#directory.headersFor(server);
         if (token)

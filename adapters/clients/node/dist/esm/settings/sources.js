@@ -156,7 +156,7 @@ function addressList(name, value) {
         addressesOf(texts, { isNative: false });
     }
     catch (error) {
-        throw new TypeError(`${name}: ${error.message}`);
+        throw new TypeError(`${name}: ${error.message}`, { cause: error });
     }
     return bare(texts.join());
 }

@@ -1,3 +1,0 @@
-export function merged(first, second) {
-    return Object.assign({}, first, second);
-}
