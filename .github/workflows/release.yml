@@ -22,7 +22,7 @@ jobs:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
     runs-on: ${{ matrix.runner }}
     # With the runner's own glibc, the program would not start on Debian 12.
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
@@ -52,7 +52,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
-      - run: rustup toolchain install 1.95 --profile minimal --no-self-update && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal --no-self-update && rustup default 1.100
       - run: adapters/packaging/build
       - run: adapters/packaging/release/try-archive target/dist/*.tar.gz
       - uses: actions/upload-artifact@v7
@@ -68,6 +68,9 @@ jobs:
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v7
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - run: adapters/packaging/release/build-clients target/dist
       - uses: actions/upload-artifact@v7
         with:
@@ -109,6 +112,9 @@ jobs:
         with:
           name: assets
           path: target/assets
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       - run: adapters/packaging/release/try-files target/assets
 
   publish:

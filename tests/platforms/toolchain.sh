@@ -5,8 +5,8 @@ tools="$target_root/tools"
 room="$target_root/platforms"
 mkdir -p "$room"
 
-# A standard library fits only the compiler that it came with.
-cross_cargo() { PATH="$tools/cross-rust/bin:$PATH" cargo "$@"; }
+# A standard library fits only the compiler that it came with, and conda-forge's is older than the one that Tenure requires.
+cross_cargo() { PATH="$tools/cross-rust/bin:$PATH" cargo "$1" --ignore-rust-version "${@:2}"; }
 
 macos_cargo() { # subcommand, arguments...
   local compiler="$PWD/tests/platforms/macos-cc"

@@ -348,6 +348,10 @@ impl Guard {
     /// The ticket does not wait for this lock, or its client could not get everything that it waits
     /// for: then the lock stays as it was, and the error contains the guard. If the outcome is
     /// unknown, the lock is released.
+    #[expect(
+        clippy::result_large_err,
+        reason = "programs take the error apart, and a box would break them"
+    )]
     pub async fn transfer(mut self, to: TicketId) -> Result<(), NotTransferred> {
         let transferred = self.client.transfer(self.proof(), to).await;
         let Err(error) = transferred else {

@@ -86,8 +86,7 @@ pub fn from_hex<const N: usize>(digits: &str) -> Option<[u8; N]> {
         return None;
     }
     let mut bytes = [0; N];
-    for (byte, pair) in bytes.iter_mut().zip(digits.as_bytes().chunks_exact(2)) {
-        let [high, low] = pair else { return None };
+    for (byte, [high, low]) in bytes.iter_mut().zip(digits.as_bytes().as_chunks().0) {
         *byte = (parse_hex_digit(*high)? << 4) | parse_hex_digit(*low)?;
     }
     Some(bytes)
@@ -114,7 +113,7 @@ impl fmt::Display for TokenText {
 fn write_hex(f: &mut fmt::Formatter<'_>, bytes: &[u8]) -> fmt::Result {
     for bytes in bytes.chunks(32) {
         let mut digits = [0; 64];
-        for (pair, byte) in digits.chunks_exact_mut(2).zip(bytes) {
+        for (pair, byte) in digits.as_chunks_mut::<2>().0.iter_mut().zip(bytes) {
             for (letter, value) in pair.iter_mut().zip([byte >> 4, byte & 15]) {
                 let offset = if value < 10 { b'0' } else { b'a' - 10 };
                 *letter = offset + value;

@@ -127,7 +127,7 @@ fn hashed_fields(shared: &SharedConfig) -> impl Serialize {
 }
 
 pub(super) fn serialize(value: &impl Serialize) -> Vec<u8> {
-    let Ok(bytes) = postcard::to_allocvec(value) else {
+    let Ok(bytes) = postcard::to_vec(value) else {
         panic!("postcard encodes all numbers, texts and lists");
     };
     bytes

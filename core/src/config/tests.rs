@@ -504,7 +504,7 @@ fn which_zones_are_closed_is_in_the_bytes_and_in_the_hash() {
         let mut bytes = sample().encode().to_vec();
         bytes[0] = 2;
         let rates: [(u32, u32); 0] = [];
-        bytes.extend(postcard::to_allocvec(&(closed, &rates[..])).unwrap());
+        bytes.extend(postcard::to_vec(&(closed, &rates[..])).unwrap());
         let error = SharedConfig::parse(&bytes).unwrap_err();
         assert!(matches!(error, FormError::Impossible(_)), "{error:?}");
     };

@@ -13,6 +13,7 @@ use crate::base::time::TimeOfDay;
 use crate::config::Retention;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::convert::Infallible;
 use core::time::Duration;
 use serde::{Deserialize, Serialize, Serializer};
 
@@ -312,13 +313,15 @@ struct VecAppender<'a>(&'a mut Vec<u8>);
 
 impl postcard::ser_flavors::Flavor for VecAppender<'_> {
     type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
 
-    fn try_push(&mut self, byte: u8) -> postcard::Result<()> {
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
         self.0.push(byte);
         Ok(())
     }
 
-    fn try_extend(&mut self, bytes: &[u8]) -> postcard::Result<()> {
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
         // Most numbers have one byte, and most texts none. They need no call of `memcpy`.
         match bytes {
             [] => {}
@@ -328,7 +331,7 @@ impl postcard::ser_flavors::Flavor for VecAppender<'_> {
         Ok(())
     }
 
-    fn finalize(self) -> postcard::Result<()> {
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }

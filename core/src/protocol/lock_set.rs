@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use smallvec::SmallVec;
 
 /// A value for each lock of a claim.
-pub(crate) type PerLock<T> = SmallVec<[T; 1]>;
+pub(crate) type PerLock<T> = SmallVec<T, 1>;
 
 /// The key of a lock, with the requested mode.
 #[derive(Clone, Debug, Eq, PartialEq)]

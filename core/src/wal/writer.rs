@@ -476,7 +476,7 @@ impl GroupLayout {
 /// The runs of atoms in `bytes` that are all zero.
 fn find_zero_runs(bytes: &[u8]) -> Vec<ZeroRun> {
     let mut runs: Vec<ZeroRun> = Vec::new();
-    for (index, atom) in bytes.chunks_exact(ATOM_BYTES).enumerate() {
+    for (index, atom) in bytes.as_chunks::<ATOM_BYTES>().0.iter().enumerate() {
         if !is_all_zero(atom) {
             continue;
         }

@@ -131,7 +131,7 @@ impl GroupRequest {
 
     /// The request as bytes.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).unwrap_or_default()
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// Reads the result of [`Self::encode`].
@@ -143,7 +143,7 @@ impl GroupRequest {
 impl GroupReply {
     /// The reply as bytes.
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_allocvec(self).unwrap_or_default()
+        postcard::to_vec(self).unwrap_or_default()
     }
 
     /// Reads the result of [`Self::encode`].

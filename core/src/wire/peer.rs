@@ -300,7 +300,7 @@ fn decode_canonical_head<T: DeserializeOwned + Serialize>(
     bytes: &[u8],
 ) -> Result<(T, &[u8]), FrameError> {
     let (head, rest) = postcard::take_from_bytes::<T>(bytes).map_err(|_| FrameError::Head)?;
-    let size = postcard::experimental::serialized_size(&head).map_err(|_| FrameError::Head)?;
+    let size = postcard::serialized_size(&head).map_err(|_| FrameError::Head)?;
     if size + rest.len() != bytes.len() {
         let offset = HEADER_BYTES + size;
         return Err(FrameError::NotCanonical { offset });
@@ -340,8 +340,7 @@ fn build_frame<T: Serialize>(
     bytes.put_u64_le(header.incarnation.get());
     bytes.put_u64_le(header.boot.get());
     assert!(bytes.len() == HEADER_BYTES, "the header's layout is frozen");
-    let mut bytes =
-        postcard::to_extend(head, bytes).expect("plain numbers and lists always encode");
+    postcard::to_extend(head, &mut bytes).expect("plain numbers and lists always encode");
 
     let len = bytes.len() + parts.iter().map(Bytes::len).sum::<usize>();
     assert!(

@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 pub(crate) const PREFIX_BYTES: usize = 8;
 
 pub(crate) fn encode_frame(value: &impl Serialize) -> Vec<u8> {
-    let body = postcard::to_allocvec(value).expect("numbers and lists can always be encoded");
+    let body = postcard::to_vec(value).expect("numbers and lists can always be encoded");
     let len = u32::try_from(body.len()).expect("the limits of the history bound a frame");
     let crc = crc32fast::hash(&body);
     [&len.to_le_bytes()[..], &crc.to_le_bytes(), &body].concat()

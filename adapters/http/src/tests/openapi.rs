@@ -63,7 +63,7 @@ fn operation_at(method: &Method, path: &str) -> Option<&'static ApiOperation> {
     let in_zone = in_zone.map(|(_, rest)| format!("/v1/{rest}"));
     let in_zone = in_zone.filter(|path| is_zone_scoped(path));
     let found = find_operation(method, in_zone.as_deref().unwrap_or(path)).ok()??;
-    Some(found.0).filter(|_| method != Method::HEAD)
+    (method != Method::HEAD).then_some(found.0)
 }
 
 /// Fails if the document does not describe this response.

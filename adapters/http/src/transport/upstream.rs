@@ -97,6 +97,7 @@ impl Upstream {
     }
 
     /// Sends a request whose age has just been measured.
+    #[expect(clippy::result_large_err, reason = "hyper's error returns the request")]
     pub(crate) async fn send(
         mut self,
         request: Request,

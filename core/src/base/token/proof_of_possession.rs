@@ -16,7 +16,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use core::fmt;
 use ed25519_dalek::{Signer, SigningKey, VerifyingKey};
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 
 /// An Ed25519 public key that a token can be bound to.
@@ -212,7 +212,7 @@ fn domain_separated_mac(key: &[u8; 32], domain: &[u8], bytes: &[u8]) -> Hmac<Sha
     for (to, from) in block.iter_mut().zip(key) {
         *to = *from;
     }
-    let mut mac = <Hmac<Sha256> as Mac>::new(&block.into());
+    let mut mac = Hmac::<Sha256>::new(&block.into());
     mac.update(domain);
     mac.update(bytes);
     mac

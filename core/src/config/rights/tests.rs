@@ -275,7 +275,7 @@ fn what_is_too_long_to_be_written_is_not_believed() {
         .rposition(|name| name == b"\x02ci")
         .unwrap();
     let with_name = |len| {
-        let name = postcard::to_allocvec(&"x".repeat(len)).unwrap();
+        let name = postcard::to_vec(&"x".repeat(len)).unwrap();
         SharedConfig::parse(&[&bytes[..at], &name, &bytes[at + 3..]].concat())
     };
     assert!(with_name(1000).is_ok());
@@ -323,7 +323,7 @@ fn what_has_no_room_below_level_6_is_refused() {
             hash: KeyHash([0xff; 32]),
             ttl_ms: API_KEY_MS_MAX,
             is_only: false,
-            right: Some(right.clone()).filter(|_| number < 256),
+            right: (number < 256).then(|| right.clone()),
         };
         let (at, seen) = (
             shared.version().change.get() + (1 << 50),

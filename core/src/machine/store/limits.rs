@@ -140,8 +140,8 @@ impl LimitStore {
         zone: ZoneId,
         overridden: Option<&str>,
         group: &[u8],
-    ) -> SmallVec<[Ref<Limit>; 2]> {
-        let mut found = SmallVec::<[Ref<Limit>; 2]>::new();
+    ) -> SmallVec<Ref<Limit>, 2> {
+        let mut found = SmallVec::<Ref<Limit>, 2>::new();
         self.by_path.find(hash, |at| {
             let limit = self.table.at(at);
             let is_at_node = limit.zone == zone

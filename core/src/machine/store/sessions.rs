@@ -144,7 +144,7 @@ impl Sessions {
     pub(crate) fn audit(&self) -> AuditResult {
         for (at, session) in self.open_sessions() {
             let found = self.find_by_identifier(session.zone, session.owner, &session.identifier);
-            let is_found = found == Some(at).filter(|_| !session.identifier.is_empty());
+            let is_found = found == (!session.identifier.is_empty()).then_some(at);
             ensure(is_found, "a session is found by what it calls itself")?;
         }
         let zones = self.open_sessions().map(|(_, session)| (session.zone, 1));

@@ -11,7 +11,7 @@ use crate::machine::Machine;
 use crate::node::input::{Proof, Token, Verify};
 use crate::protocol::answer::Grant;
 use crate::protocol::key::lock_id;
-use hmac::{Hmac, Mac};
+use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
 /// The role of the second token key during a rotation.

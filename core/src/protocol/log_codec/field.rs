@@ -98,10 +98,8 @@ pub(super) trait LogField: Sized {
 }
 
 fn write_postcard<T: Serialize + ?Sized>(value: &T, to: &mut Vec<u8>) {
-    let Ok(longer) = postcard::to_extend(value, core::mem::take(to)) else {
-        panic!("all of these values have an encoding");
-    };
-    *to = longer;
+    let written = postcard::to_extend(value, to);
+    assert!(written.is_ok(), "all of these values have an encoding");
 }
 
 /// Appends a length.

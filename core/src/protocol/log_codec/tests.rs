@@ -620,7 +620,7 @@ proptest! {
         fn both<T: Copy + LogField + serde::Serialize>(value: T) -> (Vec<u8>, Vec<u8>) {
             let mut own = Vec::new();
             value.write_to(&mut own);
-            (own, postcard::to_extend(&value, Vec::new()).unwrap())
+            (own, postcard::to_vec(&value).unwrap())
         }
         let value = bits >> shift;
         for (own, expected) in [both(value as u16), both(value as u32), both(value as u64), both(value)] {

@@ -360,7 +360,8 @@ fn set_limit(name: &str, group: &str, dice: &mut Dice) -> Operation {
     let has_period = name.starts_with("rate") != dice.one_in(10);
     let name = name.to_owned();
     let group = Group::from_text(group).expect("a group");
-    let max = Some(dice.one_of([0, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4])).filter(|_| !dice.one_in(8));
+    let max = dice.one_of([0, 1, 1, 1, 2, 2, 2, 2, 3, 3, 3, 4]);
+    let max = (!dice.one_in(8)).then_some(max);
     if !has_period {
         return Operation::SetLimit { name, group, max };
     }
@@ -414,7 +415,8 @@ fn offered_lock(machine: &Machine) -> Option<Key> {
 }
 
 fn next_item(dice: &mut Dice) -> LockSet {
-    let selected = Some(dice.one_of(SELECTED)).filter(|_| dice.one_in(4));
+    let selected = dice.one_of(SELECTED);
+    let selected = dice.one_in(4).then_some(selected);
     let selector = selected.map(|text| Selector::parse(text).expect("a selector"));
     let order = dice.one_of(ChannelOrder::ALL);
     LockSet::next_item(queue(dice), selector.as_ref(), order).expect("a name")

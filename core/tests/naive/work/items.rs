@@ -238,7 +238,7 @@ impl Items {
             (back.view.state, back.view.attempts) = (ItemState::Waiting, attempts - 1);
         } else {
             let pause_ms = (1..attempts).fold(1000, |ms: u64, _| (2 * ms).min(300_000));
-            retry_ms = Some(pause_ms).filter(|_| attempts != back.view.attempts_max);
+            retry_ms = (attempts != back.view.attempts_max).then_some(pause_ms);
             back.until = Some(self.now + retry_ms.unwrap_or(FAILED_KEPT_MS) * MS);
             back.view.state = match retry_ms {
                 None => ItemState::Failed,

@@ -72,7 +72,7 @@ pub(crate) async fn mention_waiting_bookings(service: &ServiceArgs, owner: &str)
             false => vec![service.settled_zone().await],
         };
         for zone in zones {
-            let mention = |booking| mention_booking(&booking, Some(&*zone).filter(|_| is_for_all));
+            let mention = |booking| mention_booking(&booking, is_for_all.then_some(&*zone));
             visit_waiting_claims(service, &zone, Some(owner), mention).await?;
         }
         Ok::<_, Exit>(())

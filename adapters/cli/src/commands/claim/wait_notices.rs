@@ -47,9 +47,14 @@ pub(crate) async fn print_holder_while_waiting(
     claim: &ClaimArgs,
 ) -> Infallible {
     clock::sleep(NOTICE_DELAY).await;
+    print_holder(client, request, claim).await;
+    pending().await
+}
+
+async fn print_holder(client: &Client, request: LockRequest, claim: &ClaimArgs) {
     let explain = async |request: LockRequest| request.explain().await.map(|seen| seen.value);
     let Ok(Explained::Wait { by, .. }) = explain(request.clone()).await else {
-        return pending().await;
+        return;
     };
     // Only the refusal of a claim that does not wait names the full limit.
     if claim.limits.is_some()
@@ -73,5 +78,4 @@ pub(crate) async fn print_holder_while_waiting(
         let holder = describe_blocker(client, by, Some(&claim.claimed_locks())).await;
         eprintln!("tenure: waiting for {subject}, held by {holder}");
     }
-    pending().await
 }

@@ -6,7 +6,7 @@ use super::*;
 use crate::base::limits::SIGNED_KEY_MS_MAX;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use hmac::{Hmac, Mac as _};
+use hmac::{Hmac, KeyInit as _};
 
 const NOW: TimeOfDay = TimeOfDay::from_millis(1_800_000_000_000);
 

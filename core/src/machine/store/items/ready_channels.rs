@@ -41,9 +41,9 @@ impl ListId {
     /// The lists that contain a channel.
     fn for_channel(channel: &[u8]) -> impl Iterator<Item = Self> {
         let pairs = RawPair::parse_all(channel).filter_map(pair_hash);
-        let hashes: SmallVec<[u64; INDEXED_PAIRS_MAX + 1]> =
+        let hashes: SmallVec<u64, { INDEXED_PAIRS_MAX + 1 }> =
             pairs.take(INDEXED_PAIRS_MAX + 1).collect();
-        let mut lists = SmallVec::<[Self; INDEXED_PAIRS_MAX + 1]>::new();
+        let mut lists = SmallVec::<Self, { INDEXED_PAIRS_MAX + 1 }>::new();
         if hashes.len() <= NARROW_PAIRS_MAX {
             lists.extend(hashes.into_iter().map(Self::Pair));
         } else if hashes.len() <= INDEXED_PAIRS_MAX {

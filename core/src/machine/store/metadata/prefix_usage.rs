@@ -12,7 +12,7 @@ use smallvec::SmallVec;
 const PREFIX_BYTES_MAX: usize = 64;
 
 /// The beginning of a key, in canonical bytes.
-type Prefix = SmallVec<[u8; 24]>;
+type Prefix = SmallVec<u8, 24>;
 
 /// A path up to its first slash, or without one up to its first digit. Of pairs, the first name.
 fn prefix_of(key: &[u8]) -> Prefix {
