@@ -192,8 +192,9 @@ test("a crowd does not take the connection of renewals", async (t) => {
 });
 
 /** Pushes in a program that begins with `setup`: to a server of the key's cluster, and to a foreign one. */
-async function pushAfter(t: TestContext, setup: string): Promise<string> {
-    const [own, foreign] = [await serve(t, leafOf(ours), ours), await serve(t, leafOf(theirs), theirs)];
+async function pushAfter(t: TestContext, setup: string, names?: string): Promise<string> {
+    const own = await serve(t, leafOf(ours, names), ours);
+    const foreign = await serve(t, leafOf(theirs, names), theirs);
     const said = await runProgram(`${setup}
     const apiKey = "${apiKeyOf(ours)}";
     for (const urls of ["${own.urls}", "${foreign.urls}"])
@@ -202,12 +203,20 @@ async function pushAfter(t: TestContext, setup: string): Promise<string> {
     return said;
 }
 
-// The package nock is here for its interceptor, which msw 2 uses too. It connects only when it has seen a request.
+// nock 14 is here for its interceptor, which msw 2 uses too. It connects only when it has seen a request.
 test("requests pass an HTTP mock, and only to a checked server", async (t) => {
     const { urls } = await mock(t, () => [200, { item: "plain" }]);
-    const setup = `import "nock";
+    const setup = `import "nock-14";
     console.log(await new tenure.Client({ urls: "http://${urls}", apiKey: "" }).push("q", "x"));`;
     assert.match(await pushAfter(t, setup), /^plain\nBearer tnr_.*\n.*not from the API key's cluster/);
+});
+
+// The interceptor of nock 15 and msw 3 hides the server's certificate.
+test("requests pass an HTTP mock that hides certificates only with TENURE_CA", async (t) => {
+    assert.match(await pushAfter(t, `import "nock";`), /^(.*cannot check.*TENURE_CA.*\n){2}$/);
+    const setup = `import "nock";
+    process.env.TENURE_CA = ${JSON.stringify(ours.pem)};`;
+    assert.match(await pushAfter(t, setup, "IP:127.0.0.1"), /^Bearer tnr_.*\n.*certificate is not trusted/);
 });
 
 test("what copies the agent's options but skips its check sends no key, and the error names the cure", async (t) => {
