@@ -6,7 +6,10 @@ room="$target_root/platforms"
 mkdir -p "$room"
 
 # A standard library fits only the compiler that it came with, and conda-forge's is older than the one that Tenure requires.
-cross_cargo() { PATH="$tools/cross-rust/bin:$PATH" cargo "$1" --ignore-rust-version "${@:2}"; }
+cross_cargo() { # subcommand, arguments...
+  PATH="$tools/cross-rust/bin:$PATH" RUSTC_WRAPPER="$PWD/tests/platforms/older-rustc" TENURE_PLATFORMS=$room \
+    cargo "$1" --ignore-rust-version "${@:2}"
+}
 
 macos_cargo() { # subcommand, arguments...
   local compiler="$PWD/tests/platforms/macos-cc"
