@@ -24,6 +24,9 @@ macro_rules! others {
     };
 }
 
+// A program can also name the types of other crates that these hold. Another version of such a crate has other types.
+const _: fn(getrandom_v03::Error) -> tenure_client::Error = tenure_client::Error::Random;
+
 mod client {
     use tenure_client::codes::*;
     use tenure_client::settings::*;

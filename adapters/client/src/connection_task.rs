@@ -214,7 +214,7 @@ pub(crate) fn start(
         (options.listeners.on_warning)(warning);
     }
     let farewell = settings.patience;
-    let seed = getrandom::u64().map_err(Error::Random)?;
+    let seed = getrandom_v03::u64().map_err(Error::Random)?;
     let now = lease_clock::now();
     let (ending, ended) = watch::channel(());
     let (teller, config) = watch::channel(None);

@@ -30,7 +30,7 @@ pub enum Error {
     Options(&'static str),
     /// The system gave no random number for the client's identifiers.
     #[error("the system has no random numbers: {0}")]
-    Random(getrandom::Error),
+    Random(getrandom_v03::Error),
     /// The server's answer does not match the request.
     #[error("the server's answer does not match the request")]
     Confused,

@@ -49,7 +49,7 @@ impl Pick {
         let chosen = if let Some(last) = last {
             usable.iter().find(|(_, lock)| lock.key > last)
         } else {
-            let random = getrandom::u32().map_err(Error::Random)?;
+            let random = getrandom_v03::u32().map_err(Error::Random)?;
             usable.get(usize::try_from(random).unwrap_or(0) % usable.len().max(1))
         };
         Ok(chosen.map_or(0, |(index, _)| *index))

@@ -109,7 +109,7 @@ impl Client {
             labels: Some(labels.clone()),
             tolerates: tolerates.clone(),
             prefers_first: pick == Pick::First,
-            seed: getrandom::u64().map_err(Error::Random)?,
+            seed: getrandom_v03::u64().map_err(Error::Random)?,
             ..PoolSearch::default()
         };
         let mut seen = self.search_pool(search.clone()).await?;
