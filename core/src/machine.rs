@@ -271,6 +271,8 @@ pub struct Machine {
     /// A buffer that every entry reuses.
     scratch: Vec<u8>,
     /// Locks whose holders or queues changed, until [`Machine::serve_marked_locks`] has checked them.
+    /// Below level 6 an entry can leave some to the next. Each call of that method can then change the
+    /// order of events, so a new call needs a new level.
     marked_locks: VecDeque<Ref<Lock>>,
 }
 
@@ -459,7 +461,9 @@ impl Machine {
         }
         self.stamp = clock;
         self.run_work_before_commands(slot, later.len());
-        self.serve_marked_locks(false); // the devices whose long leases were renewed
+        if self.level >= Level::VERSION_0_6 {
+            self.serve_marked_locks(false); // the devices whose long leases were renewed
+        }
         for (origin, header) in later.drain(..) {
             let command_id = header.command_id;
             let answer = match header.decode() {

@@ -2,6 +2,7 @@
 //! only if it keeps those that its bytes could break. A checksum proves that the bytes are what was
 //! written, but not that a machine wrote them.
 
+use crate::base::feature_level::Level;
 use crate::base::ids::{Fence, Version};
 use crate::base::time::ClusterTime;
 use crate::machine::store::records::{DeferredTask, RequestOutcome};
@@ -31,6 +32,10 @@ impl Machine {
     /// Checks every invariant. It walks the whole state.
     pub fn audit(&self) -> Result<(), Violation> {
         self.audit_restored()?;
+        ensure(
+            self.marked_locks.is_empty() || self.level < Level::VERSION_0_6,
+            "an entry leaves no marked lock, since a snapshot would lose it",
+        )?;
         self.audit_dispatch()?;
         self.audit_indirect_waits()
     }

@@ -1,3 +1,4 @@
+use super::handover::with_owner;
 use super::*;
 use crate::base::limits::ANSWER_MS;
 use crate::protocol::answer;
@@ -303,4 +304,27 @@ fn a_claim_with_an_offer_has_position_zero() {
     assert_eq!(stands(&world), Some(0), "it is offered");
     world.execute_with_events(RetryIdentity::None, Operation::Cancel { ticket });
     assert_eq!(stands(&world), None);
+}
+
+/// At these levels, the releases serve the queues of an offer with a new deadline only along with the next change.
+#[test]
+fn below_level_6_an_empty_entry_does_not_serve_the_queues_of_an_expiring_offer() {
+    let none = RetryIdentity::None;
+    for level in [Level::VERSION_0_3, Level::VERSION_0_4] {
+        let mut world = World::at_level(level, Limits::default());
+        let held = world.granted(none, lease("a")).fence;
+        let (ticket, _) = world.queued(none, claim(&[("a", Exclusive)], 9000));
+        let (_, events) = world.execute_with_events(none, release("a", held));
+        assert_eq!(events, [Event::Offered { ticket }]);
+        // This claim is refused when one of its queues is served, since its owner gets `b` before it.
+        let both = claim(&[("a", Exclusive), ("b", Exclusive)], 9000);
+        let (refused, _) = world.queued(none, with_owner("ci", both));
+        world.granted(none, with_priority(3, with_owner("ci", lease("b"))));
+        let until = ClusterTime::MAX;
+        world.execute(none, Operation::ExpireOffer { ticket, until });
+        assert_eq!(world.advance(0), [], "{level:?}");
+        let is_refusal =
+            |event: &Event| matches!(event, Event::Ended { ticket, .. } if *ticket == refused);
+        assert!(world.advance(1).iter().any(is_refusal), "{level:?}");
+    }
 }
