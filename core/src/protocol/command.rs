@@ -325,7 +325,7 @@ impl Operation {
     }
 
     /// The level from which all servers know the command.
-    pub(crate) fn required_level(&self) -> Level {
+    pub fn required_level(&self) -> Level {
         let of_values = if self.has_long_wait() {
             Level::VERSION_0_5
         } else if self.has_long_ttl() {

@@ -1,9 +1,11 @@
 //! An entry of the log before it is encoded.
 
+use core::fmt;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Ballot, Epoch, Fence, NodeId, Round};
 use tenure_core::base::time::ClusterTime;
 use tenure_core::entry::{Entry, EntryKind};
+use tenure_core::machine::Limits;
 use tenure_core::protocol::answer::Event;
 use tenure_core::protocol::command::Command;
 use tenure_core::protocol::log_codec::{self, LevelNotice};
@@ -24,6 +26,24 @@ pub(crate) struct Input {
     /// The leader's agreed time, in nanoseconds.
     pub(crate) stamp: u64,
     pub(crate) commands: Vec<Command>,
+}
+
+/// The entries of a cluster that stays at one level.
+pub(crate) struct Log {
+    pub(crate) level: Level,
+    pub(crate) limits: Limits,
+    pub(crate) inputs: Vec<Input>,
+}
+
+impl fmt::Debug for Log {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} entries with {:?}", self.inputs.len(), self.limits)
+    }
+}
+
+/// Removes the commands that no server proposes at this level.
+pub(crate) fn remove_later_commands(commands: &mut Vec<Command>, level: Level) {
+    commands.retain(|command| command.operation.required_level() <= level);
 }
 
 /// Fences begin above this.

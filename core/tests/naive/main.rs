@@ -20,11 +20,13 @@
 //! | `sharing_cases` | the names of what happens to pools, edits of tags and long leases |
 //! | `work` | the same for limits and work queues, with a model and steps of its own |
 //! | `pools` | the same for claims that keep their selector, while users, permissions and settings change |
+//! | `last_release` | the histories of all these at each released level, beside the last release |
 
 mod clients;
 mod event_names;
 mod input;
 mod invariants;
+mod last_release;
 mod model;
 mod observe;
 mod pools;

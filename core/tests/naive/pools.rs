@@ -4,7 +4,7 @@
 //! of sweeps and reviews. The machine is replaced by its snapshot after each entry. Meanwhile an admin makes
 //! every kind of change, and a claim may end only for a reason that the oracle knows.
 
-use crate::input::{Input, Kind};
+use crate::input::{Input, Kind, Log, remove_later_commands};
 use crate::run::{cluster, restored};
 use crate::seeds;
 use access::{KEY_USERS, Permission, SIGN_IN_USER, account_of};
@@ -103,6 +103,7 @@ struct Run {
     is_time_passing: bool,
     /// The cases that have occurred, and the changes that were made while claims waited.
     marks: BTreeSet<&'static str>,
+    inputs: Vec<Input>,
 }
 
 impl Run {
@@ -122,6 +123,7 @@ impl Run {
             level,
             is_time_passing: false,
             marks: BTreeSet::new(),
+            inputs: Vec::new(),
         };
         run.apply(Kind::Lead, None, None);
         for (device, label) in [1, 2, 1, 3, 1, 2].into_iter().enumerate() {
@@ -344,6 +346,7 @@ impl Run {
             &input.entry(1, self.level),
             &mut events,
         );
+        self.inputs.push(input.clone());
         assert_eq!(self.machine.audit(), Ok(()));
         self.machine.begin_snapshot();
         self.machine = restored(&mut self.machine, self.limits);
@@ -551,6 +554,24 @@ fn run_history(level: Level, budget: usize, permissions: &[Permission], steps: &
         run.step(step);
     }
     run
+}
+
+/// The logs of histories without an upgrade.
+pub(crate) fn logs(level: Level) -> impl Strategy<Value = Log> {
+    let budgets = prop::sample::select(&[1, 4, 256][..]);
+    let histories = (budgets, steps::first_permissions(), steps::steps());
+    histories.prop_map(move |(budget, permissions, mut steps)| {
+        steps.retain(|step| !matches!(step, Step::Upgrade));
+        let mut run = run_history(level, budget, &permissions, &steps);
+        for input in &mut run.inputs {
+            remove_later_commands(&mut input.commands, level);
+        }
+        Log {
+            level,
+            limits: run.limits,
+            inputs: run.inputs,
+        }
+    })
 }
 
 proptest! {

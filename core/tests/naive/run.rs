@@ -2,7 +2,7 @@
 
 use crate::clients::Clients;
 use crate::event_names::{self, EVENT_NAMES};
-use crate::input::{Input, Kind};
+use crate::input::{Input, Kind, Log, remove_later_commands};
 use crate::invariants::{self, Ledger, Violation};
 use crate::model::Model;
 use crate::observe::{Observation, check_reads_agree};
@@ -47,7 +47,7 @@ pub(crate) fn tight_limits() -> Limits {
 }
 
 /// Room for a few claims that wait for a whole pool.
-fn pool_limits() -> Limits {
+pub(crate) fn pool_limits() -> Limits {
     Limits {
         locks: 20,
         tickets: 14,
@@ -132,11 +132,19 @@ impl World {
     }
 
     fn step(&mut self, step: &Step) -> Result<(), Violation> {
+        match self.input_for(step) {
+            Some(input) => self.apply(&input),
+            None => self.restart(),
+        }
+    }
+
+    /// `None` for a restart.
+    fn input_for(&mut self, step: &Step) -> Option<Input> {
         let (kind, gap, requests) = match step {
             Step::Batch { gap, requests } => (Kind::Batch, gap, requests.as_slice()),
             Step::Noop { gap } => (Kind::Noop, gap, [].as_slice()),
             Step::Lead { gap } => (Kind::Lead, gap, [].as_slice()),
-            Step::Restart => return self.restart(),
+            Step::Restart => return None,
         };
         let stamp = self.stamp(gap);
         let now = self.machine.stamp().as_nanos().max(stamp);
@@ -144,14 +152,14 @@ impl World {
             .iter()
             .filter_map(|request| self.clients.command(request, now));
         let commands = commands.collect();
-        self.apply(&Input {
+        Some(Input {
             kind,
             stamp,
             commands,
         })
     }
 
-    fn apply(&mut self, input: &Input) -> Result<(), Violation> {
+    fn execute(&mut self, input: &Input) -> Vec<Event> {
         self.slot += 1;
         self.rounds += u64::from(input.kind == Kind::Lead);
         let mut events = Vec::new();
@@ -159,13 +167,30 @@ impl World {
         self.machine
             .apply(Slot::new(self.slot), &entry, &mut events);
         self.clients.on_events(&input.commands, &events);
-        self.count_coverage(input, &events);
         self.entries.push((input.clone(), events.clone()));
+        events
+    }
+
+    fn apply_unchecked(&mut self, input: &Input) {
+        let events = self.execute(input);
         let after = Observation::from_machine(&self.machine, &self.clients.known);
-        let settled = self
-            .machine
-            .next_deadline()
-            .is_none_or(|due| due > self.machine.stamp());
+        // Here the ledger only tells the clients about their leases. It does not know the rules of pools at each level.
+        _ = self.ledger.check(&invariants::Step {
+            input,
+            events: &events,
+            before: &self.before,
+            after: &after,
+            settled: is_settled(&self.machine),
+        });
+        self.clients.on_observation(&after, self.ledger.leases());
+        self.before = after;
+    }
+
+    fn apply(&mut self, input: &Input) -> Result<(), Violation> {
+        let events = self.execute(input);
+        self.count_coverage(input, &events);
+        let after = Observation::from_machine(&self.machine, &self.clients.known);
+        let settled = is_settled(&self.machine);
         let seen = invariants::Step {
             input,
             events: &events,
@@ -329,6 +354,12 @@ impl World {
     }
 }
 
+/// Whether no work is left for the next entry.
+pub(crate) fn is_settled(machine: &Machine) -> bool {
+    let due = machine.next_deadline();
+    due.is_none_or(|due| due > machine.stamp())
+}
+
 /// Writes the rest of the open snapshot, and builds a machine with another seed from it.
 pub(crate) fn restored(machine: &mut Machine, limits: Limits) -> Machine {
     let mut chunks = Vec::new();
@@ -367,7 +398,7 @@ pub(crate) fn check_same<T: Eq + core::fmt::Debug>(
 }
 
 /// An entry and its events, as text.
-fn format_entry(slot: usize, input: &Input, events: &[Event]) -> String {
+pub(crate) fn format_entry(slot: usize, input: &Input, events: &[Event]) -> String {
     let mut text = format!("{slot} {:?} at {}", input.kind, input.stamp);
     for command in &input.commands {
         text += &format!(
@@ -411,6 +442,22 @@ pub(crate) fn confirmed_history(limits: Limits, steps: &[Step]) -> Vec<(Input, V
     let world = run(Level::LATEST, limits, true, steps);
     let world = world.unwrap_or_else(|Violation(promise, details)| panic!("{promise}: {details}"));
     world.entries
+}
+
+/// The entries of a history, without its restarts.
+pub(crate) fn unchecked_log(level: Level, limits: Limits, steps: &[Step]) -> Log {
+    let mut world = World::new(level, limits, false);
+    for step in steps {
+        if let Some(mut input) = world.input_for(step) {
+            remove_later_commands(&mut input.commands, level);
+            world.apply_unchecked(&input);
+        }
+    }
+    Log {
+        level,
+        limits,
+        inputs: world.entries.into_iter().map(|(input, _)| input).collect(),
+    }
 }
 
 pub(crate) fn to_test_error(Violation(promise, details): Violation) -> TestCaseError {

@@ -20,9 +20,11 @@ mod limits;
 mod strategy;
 
 use crate::event_names;
-use crate::input::{Input, Kind};
+use crate::input::{Input, Kind, Log, remove_later_commands};
 use crate::invariants::{Checked, Violation, ensure};
-use crate::run::{Coverage, check_same, cluster, restored, to_test_error, with_recent_entries};
+use crate::run::{
+    Coverage, check_same, cluster, is_settled, restored, to_test_error, with_recent_entries,
+};
 use crate::seeds::{config, fixed_runner};
 use clients::Clients;
 use ledger::Ledger;
@@ -183,12 +185,6 @@ impl World {
     }
 }
 
-/// Whether no work is left for the next entry.
-fn is_settled(machine: &Machine) -> bool {
-    let due = machine.next_deadline();
-    due.is_none_or(|due| due > machine.stamp())
-}
-
 /// The items of all queues, ordered by number.
 fn items_of(machine: &Machine) -> Vec<ItemView> {
     let of_queue = |queue| {
@@ -211,6 +207,42 @@ fn run(pace: Pace, steps: &[Step]) -> Result<Coverage, Violation> {
         done.map_err(|broken| with_recent_entries(broken, &world.entries))?;
     }
     Ok(world.ledger.into_coverage())
+}
+
+/// One entry for each step, with all kinds of commands that the level has.
+fn unchecked_log(level: Level, limits: Limits, steps: &[Step]) -> Log {
+    let mut machine = Machine::with_limits(limits).with_genesis(cluster());
+    let mut clients = Clients::new(Pace::Wild);
+    let mut inputs = Vec::new();
+    for step in steps {
+        let mut input = Input {
+            kind: Kind::Batch,
+            stamp: machine.stamp().as_nanos() + step.gap_ms * MS,
+            commands: Vec::new(),
+        };
+        if inputs.is_empty() {
+            input.kind = Kind::Lead;
+        } else {
+            input.commands = clients.commands(&step.requests, &machine);
+            remove_later_commands(&mut input.commands, level);
+        }
+        let mut events = Vec::new();
+        let slot = machine.applied().next();
+        machine.apply(slot, &input.entry(1, level), &mut events);
+        clients.on_events(&input, &events, &machine, &items_of(&machine));
+        inputs.push(input);
+    }
+    Log {
+        level,
+        limits,
+        inputs,
+    }
+}
+
+pub(crate) fn unchecked_logs(level: Level) -> impl Strategy<Value = Log> {
+    let limits = prop::sample::select(vec![Pace::Calm.limits(), Pace::Hurried.limits()]);
+    let histories = (limits, strategy::steps(1..400));
+    histories.prop_map(move |(limits, steps)| unchecked_log(level, limits, &steps))
 }
 
 proptest! {
