@@ -142,7 +142,6 @@ impl QueueOrderChecker {
     /// it is back.
     pub fn on_waiter_disconnected(&mut self, ticket: TicketId) {
         self.served.remove(&ticket);
-        self.any_of.remove(&ticket);
         self.disconnected.insert(ticket);
         self.leave_queues(ticket);
     }
