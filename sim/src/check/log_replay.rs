@@ -316,7 +316,7 @@ impl LogReplay {
     ) {
         let before = self.stamp;
         let remembered = self.machine.requests_len();
-        let reviews_taints = self.is_taint_review_running();
+        let resumed_work = Vec::from_iter(self.machine.unfinished_work());
         let mut events = Vec::new();
         let level_before = self.level();
         self.machine.apply(slot, entry, &mut events);
@@ -357,7 +357,7 @@ impl LogReplay {
         let spent = forgotten + self.on_machine_events(&events, &commands, beliefs, errors, marks);
         self.track_static_grants(&commands, &events, marks);
         self.record_unsaved_kill_causes(level_before, &events);
-        let budget = self.remaining_entry_budget(spent, commands.len(), reviews_taints);
+        let budget = self.remaining_entry_budget(spent, commands.len(), &resumed_work);
         self.locks.on_entry_applied(self.stamp, budget, errors);
         self.record_past_intervals(&events, &commands);
         self.check_owners(errors);

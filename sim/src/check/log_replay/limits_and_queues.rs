@@ -9,6 +9,7 @@ use std::time::Duration;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::limits::{EXPIRY_BATCH_MAX, key_budget_for_commands};
 use tenure_core::config::PermittedLocks;
+use tenure_core::machine::UnfinishedWork;
 use tenure_core::protocol::answer::{Answer, Event, Refusal};
 use tenure_core::protocol::command::{Command, Operation};
 use tenure_core::protocol::key::KeyKind;
@@ -36,8 +37,12 @@ impl LogReplay {
         &mut self,
         spent: usize,
         commands: usize,
-        has_reviewed_taints: bool,
+        resumed_work: &[UnfinishedWork],
     ) -> usize {
+        let has_reviewed_taints = resumed_work.contains(&UnfinishedWork::TaintReview);
+        // Opening a zone begins a sweep, even if no claim has asked for a pool.
+        let has_pools =
+            self.devices.is_in_use || resumed_work.contains(&UnfinishedWork::DeviceSweep);
         self.entries_behind_review =
             match has_reviewed_taints && self.locks.is_anything_overdue(self.stamp) {
                 true => self.entries_behind_review + 1,
@@ -46,7 +51,7 @@ impl LogReplay {
         if (1..=ENTRIES_BEHIND_REVIEW_MAX).contains(&self.entries_behind_review) {
             return 0;
         }
-        if (self.has_work || self.devices.is_in_use || has_reviewed_taints)
+        if (self.has_work || has_pools || has_reviewed_taints)
             && self.limits.expiry_batch < EXPIRY_BATCH_MAX
         {
             return 0;
