@@ -33,6 +33,9 @@ ROUND_SECONDS = 0.5
 # Each third has at least two snapshots, and the log reaches back over two.
 ITEM = "x" * 16_000
 HISTORY_BYTES = MIB
+# By default, glibc keeps many megabytes of freed buffers. They look like growth, and a leak can
+# hide among them. With a low, fixed threshold, it returns them to the system: see mallopt(3).
+SERVER_ENVIRONMENT = {"TENURE_LOG": "warn", "MALLOC_MMAP_THRESHOLD_": "8192"}
 
 
 class Request(NamedTuple):
@@ -97,9 +100,7 @@ class Server:
             str(data),
             *flags,
         ]
-        self._process = subprocess.Popen(
-            command, env={"TENURE_LOG": "warn"}, stdout=subprocess.DEVNULL
-        )
+        self._process = subprocess.Popen(command, env=SERVER_ENVIRONMENT, stdout=subprocess.DEVNULL)
 
     def stop(self) -> None:
         self._process.kill()
