@@ -121,6 +121,8 @@ pub struct LogReplay {
     has_work: bool,
     /// How many entries in a row have left something overdue while they reviewed taints.
     entries_behind_review: usize,
+    /// How many entries in a row have swept devices and ended nothing, although something was overdue.
+    entries_behind_sweep: usize,
     /// The static grants of which no client has heard.
     pub static_grants: StaticGrantChecker,
     /// The requests, and what servers promised about them.
@@ -216,6 +218,7 @@ impl LogReplay {
             items: ItemChecker::default(),
             has_work: false,
             entries_behind_review: 0,
+            entries_behind_sweep: 0,
             static_grants: StaticGrantChecker::default(),
             not_applied: NotAppliedChecker::default(),
             deadlines: DeadlineChecker::default(),

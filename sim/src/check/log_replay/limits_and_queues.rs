@@ -18,9 +18,10 @@ use tenure_core::query::{self, ItemQuery, ItemView, LimitQuery, Paging};
 /// At the end of a run workers report at once. An older grant is left from before, and may rightly
 /// keep channels waiting.
 const AT_ONCE: Duration = Duration::from_millis(500);
-/// A review of taints can use all room of an entry with one search for a deadlock, so expiry has to wait until it has the
-/// first turn (rule 42). Among up to six turns, each is first at least once in eight entries.
-const ENTRIES_BEHIND_REVIEW_MAX: usize = 7;
+/// A review of taints can use all room of an entry with one search for a deadlock, and a sweep of devices can use a small
+/// budget. Then expiry has to wait until it has the first turn (rule 42). Among up to six turns, each is first at least
+/// once in eight entries.
+const ENTRIES_WITHOUT_TURN_MAX: usize = 7;
 
 /// Whether a command makes the machine use counters or items.
 pub(super) fn is_limit_or_item_command(command: &Command) -> bool {
@@ -40,18 +41,22 @@ impl LogReplay {
         resumed_work: &[UnfinishedWork],
     ) -> usize {
         let has_reviewed_taints = resumed_work.contains(&UnfinishedWork::TaintReview);
+        let is_overdue = || self.locks.is_anything_overdue(self.stamp);
+        self.entries_behind_review = match has_reviewed_taints && is_overdue() {
+            true => self.entries_behind_review + 1,
+            false => 0,
+        };
         // Opening a zone begins a sweep, even if no claim has asked for a pool.
-        let has_pools =
-            self.devices.is_in_use || resumed_work.contains(&UnfinishedWork::DeviceSweep);
-        self.entries_behind_review =
-            match has_reviewed_taints && self.locks.is_anything_overdue(self.stamp) {
-                true => self.entries_behind_review + 1,
-                false => 0,
-            };
-        if (1..=ENTRIES_BEHIND_REVIEW_MAX).contains(&self.entries_behind_review) {
+        let has_swept = resumed_work.contains(&UnfinishedWork::DeviceSweep);
+        self.entries_behind_sweep = match has_swept && spent == 0 && is_overdue() {
+            true => self.entries_behind_sweep + 1,
+            false => 0,
+        };
+        if (1..=ENTRIES_WITHOUT_TURN_MAX).contains(&self.entries_behind_review) {
             return 0;
         }
-        if (self.has_work || has_pools || has_reviewed_taints)
+        let shares_with_sweep = has_swept && self.entries_behind_sweep <= ENTRIES_WITHOUT_TURN_MAX;
+        if (self.has_work || self.devices.is_in_use || has_reviewed_taints || shares_with_sweep)
             && self.limits.expiry_batch < EXPIRY_BATCH_MAX
         {
             return 0;
