@@ -33,6 +33,10 @@ ROUND_SECONDS = 0.5
 # Each third has at least two snapshots, and the log reaches back over two.
 ITEM = "x" * 16_000
 HISTORY_BYTES = MIB
+# A server needs up to 1 MiB more once it has led, or followed another leader: each link that has
+# carried entries keeps its read buffer. A slow moment can change the leader at any time, so each
+# server leads for a while in the first third. Later changes would hide a leak in a leader's state.
+ROUNDS_PER_LEADER = 20
 # By default, glibc keeps many megabytes of freed buffers. They look like growth, and a leak can
 # hide among them. With a low, fixed threshold, it returns them to the system: see mallopt(3).
 SERVER_ENVIRONMENT = {"TENURE_LOG": "warn", "MALLOC_MMAP_THRESHOLD_": "8192"}
@@ -261,6 +265,9 @@ def main() -> None:
         def run_third(third: int) -> None:
             for number in range(third * rounds // 3, (third + 1) * rounds // 3):
                 began = time.monotonic()
+                if third == 0 and number % ROUNDS_PER_LEADER == 0:
+                    leader = number // ROUNDS_PER_LEADER % len(servers) + 1
+                    servers[0].ask(f"POST /v1/cluster:transfer-leader?to={leader}")
                 run_round(number, servers, connections)
                 for (measure, server), values in samples.items():
                     values.append(measure.read(server))
