@@ -168,6 +168,20 @@ pub(crate) async fn responsive_addresses(service: &ServiceArgs) -> Result<Vec<St
     Ok(sort_responsive_first(credentials::dialer(), &addresses, until).await)
 }
 
+/// Whether any server answers over HTTP. A firewall may leave only the native port open, and a
+/// request would need the whole patience to fail.
+pub(crate) async fn is_reachable(service: &ServiceArgs) -> bool {
+    let Ok(addresses) = discover_addresses(service).await else {
+        return false;
+    };
+    if ingress::are_all_proxies(&addresses) {
+        return true;
+    }
+    let mut responsive = find_responsive(credentials::dialer(), &addresses);
+    let first = clock::timeout(SLOW_CONNECT_TIMEOUT, responsive.recv()).await;
+    first.flatten().is_some()
+}
+
 /// Writes a resource into an empty file, from the first server that sends all of it. The inner error
 /// is that of the file.
 pub(crate) async fn download(
@@ -363,15 +377,7 @@ pub(crate) async fn sort_responsive_first(
     if names.len() == 1 && ingress::are_all_proxies(names) {
         return names.to_vec();
     }
-    let (sender, mut receiver) = mpsc::channel(names.len().max(1));
-    for name in names {
-        drop(spawn(report_responsive(
-            dialer.clone(),
-            name.clone(),
-            sender.clone(),
-        )));
-    }
-    drop(sender);
+    let mut receiver = find_responsive(dialer, names);
     let mut living = Vec::new();
     let mut timeout = until.since(clock::now()) / 2;
     while let Some(Some(one)) = clock::timeout(timeout, receiver.recv()).await {
@@ -392,6 +398,19 @@ struct Responsive {
     name: String,
     address: String,
     all_addresses: Vec<String>,
+}
+
+/// Asks all addresses at once. The channel closes when each has answered or failed.
+fn find_responsive(dialer: &Dialer, names: &[String]) -> mpsc::Receiver<Responsive> {
+    let (sender, receiver) = mpsc::channel(names.len().max(1));
+    for name in names {
+        drop(spawn(report_responsive(
+            dialer.clone(),
+            name.clone(),
+            sender.clone(),
+        )));
+    }
+    receiver
 }
 
 async fn report_responsive(dialer: Dialer, name: String, sender: mpsc::Sender<Responsive>) {

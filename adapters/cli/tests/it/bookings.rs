@@ -1,8 +1,14 @@
 //! Bookings that wait, long waits, and the device that a pool chooses.
 
 use crate::commands::{Service, wait_until};
+use crate::limits::words;
+use crate::runner::tenure;
 use crate::sharing::{run_as, start};
+use crate::terminal::Terminal;
 use std::collections::BTreeSet;
+use std::process::Command;
+use std::time::Duration;
+use tenure_tests::balancer::Balancer;
 
 fn lab(devices: &[&str]) -> Service {
     let service = Service::start();
@@ -67,6 +73,65 @@ fn an_owner_is_reminded_of_its_waiting_bookings_and_the_holder_of_who_waits() {
             follow_advice(&service, &notice, "Cancelled");
         }
     }
+}
+
+/// A service in which ann holds `a` and bob waits for it, and a balancer for its native port.
+fn lab_with_waiting_booking() -> (Service, Balancer) {
+    let service = lab(&["a"]);
+    service.run_line("acquire a --ttl 1d --owner ann");
+    service.run_line("acquire a --ttl 1d --owner bob --reason demo --when-free");
+    let native = Balancer::start(&[service.endpoint.parse().expect("it is an address")]);
+    (service, native)
+}
+
+/// A command line that reaches the service only through balancers.
+fn through_balancers(native: &Balancer, http: &Balancer, line: &str) -> Command {
+    let mut command = tenure(&words(line));
+    command
+        .env("TENURE_DISCOVERY", "off")
+        .env("TENURE_ENDPOINTS", native.name())
+        .env("TENURE_URLS", format!("http://{}", http.name()));
+    command
+}
+
+#[test]
+fn waiting_bookings_are_shown_although_http_is_slow() {
+    let (service, native) = lab_with_waiting_booking();
+    let server = service.http().parse().expect("it is an address");
+    let http = Balancer::start_with_delay(&[server], Duration::from_millis(1100));
+    let cases = [
+        ("ls --owner bob", "a booking of bob waits for a"),
+        ("release a --owner bob", "a booking of bob waits for a"),
+        ("show a", "bob"),
+    ];
+    let children = cases.map(|(line, _)| {
+        let mut command = through_balancers(&native, &http, line);
+        std::thread::spawn(move || command.output().expect("it runs"))
+    });
+    for (child, (line, expected)) in children.into_iter().zip(cases) {
+        let output = child.join().expect("it has run");
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).expect("it is text");
+        assert!(said.contains(expected), "{line}: {said}");
+    }
+}
+
+#[test]
+fn only_a_terminal_is_told_that_bookings_are_missing_without_http() {
+    let (_service, native) = lab_with_waiting_booking();
+    // A server that has ended. With this patience, the test hangs if a command waits for it.
+    let mut ended = Service::start();
+    ended.kill_server();
+    let http = Balancer::start(&[ended.http().parse().expect("it is an address")]);
+    let command = |line| through_balancers(&native, &http, &format!("{line} --patience 1h"));
+    for line in ["ls --owner bob", "show a"] {
+        let output = command(line).output().expect("it runs");
+        assert!(
+            output.status.success() && output.stderr.is_empty(),
+            "{line}: {output:?}"
+        );
+    }
+    Terminal::run(&mut command("ls --owner bob"))
+        .wait_for("bookings that wait are not shown: no server answers over HTTP");
 }
 
 #[test]

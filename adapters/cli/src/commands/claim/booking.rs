@@ -3,7 +3,8 @@
 use crate::args::{AcquireArgs, ServiceArgs, Ttl};
 use crate::commands::claim::acquire::build_acquire_request;
 use crate::connect::all_zones::ALL_ZONES;
-use crate::connect::native_client::{NOTICE_DELAY, connect_client};
+use crate::connect::http;
+use crate::connect::native_client::connect_client;
 use crate::connect::waiting_claims::{
     WaitingClaim, describe_target, visible_zones, visit_waiting_claims,
 };
@@ -14,8 +15,8 @@ use crate::output::grant::print_grant;
 use crate::output::print::{OutputFormat, print_line};
 use crate::output::text::{format_ordinal, join_with};
 use serde_json::json;
+use std::io::IsTerminal as _;
 use tenure_client::{Booking, Error, codes};
-use tenure_rt::clock;
 use tenure_server::console::shell_quote::quote;
 
 pub(super) async fn book_when_free(args: &AcquireArgs) -> Result<(), Exit> {
@@ -62,22 +63,35 @@ pub(super) async fn book_when_free(args: &AcquireArgs) -> Result<(), Exit> {
     }
 }
 
-/// Reminds an owner of its waiting bookings, which would otherwise begin unseen. Only HTTP lists them, so this says
-/// nothing if its port is out of reach, or if the servers predate version 0.6.
+/// Reminds an owner of its waiting bookings, which would otherwise begin unseen. Only HTTP lists them. Jobs often
+/// reach only the native port, so a failure is reported only on a terminal.
 pub(crate) async fn mention_waiting_bookings(service: &ServiceArgs, owner: &str) {
-    let mention_all = async {
-        let is_for_all = service.zone() == ALL_ZONES;
-        let zones = match is_for_all {
-            true => visible_zones(service).await?,
-            false => vec![service.settled_zone().await],
-        };
-        for zone in zones {
-            let mention = |booking| mention_booking(&booking, is_for_all.then_some(&*zone));
-            visit_waiting_claims(service, &zone, Some(owner), mention).await?;
-        }
-        Ok::<_, Exit>(())
+    let failure = match Box::pin(http::is_reachable(service)).await {
+        true => match Box::pin(mention_in_chosen_zones(service, owner)).await {
+            Ok(()) => return,
+            Err(exit) => exit.message,
+        },
+        false => "no server answers over HTTP".to_owned(),
     };
-    clock::timeout(NOTICE_DELAY, Box::pin(mention_all)).await;
+    if std::io::stderr().is_terminal() {
+        eprintln!(
+            "tenure: bookings that wait are not shown: {}",
+            terminal_safe_text(&failure)
+        );
+    }
+}
+
+async fn mention_in_chosen_zones(service: &ServiceArgs, owner: &str) -> Result<(), Exit> {
+    let is_for_all = service.zone() == ALL_ZONES;
+    let zones = match is_for_all {
+        true => visible_zones(service).await?,
+        false => vec![service.settled_zone().await],
+    };
+    for zone in zones {
+        let mention = |booking| mention_booking(&booking, is_for_all.then_some(&*zone));
+        visit_waiting_claims(service, &zone, Some(owner), mention).await?;
+    }
+    Ok(())
 }
 
 fn mention_booking(booking: &WaitingClaim, zone: Option<&str>) {

@@ -2,12 +2,11 @@
 
 use crate::args::ShowArgs;
 use crate::connect::http;
-use crate::connect::native_client::{NOTICE_DELAY, await_with_slow_notice, connect_client};
+use crate::connect::native_client::{await_with_slow_notice, connect_client};
 use crate::connect::route::Route;
 use crate::output::exit::Exit;
 use crate::output::lock_view;
 use crate::output::print::{self, OutputFormat};
-use tenure_rt::clock;
 use tenure_server::bodies::LockBody;
 
 pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
@@ -23,9 +22,7 @@ pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
         OutputFormat::Table => {
             let details = match seen.value.waiters.is_empty() {
                 true => None,
-                false => clock::timeout(NOTICE_DELAY, Box::pin(fetch_details(show)))
-                    .await
-                    .flatten(),
+                false => Box::pin(fetch_details(show)).await,
             };
             print::print_lines(lock_view::format_lines(&seen.value, details.as_ref()))
         }
@@ -35,6 +32,9 @@ pub(crate) async fn show_lock(show: &ShowArgs) -> Result<(), Exit> {
 /// Only HTTP has the users and owners of waiters. If its port is out of reach, they are left out.
 async fn fetch_details(show: &ShowArgs) -> Option<LockBody<'static>> {
     let service = &show.view.service;
+    if !http::is_reachable(service).await {
+        return None;
+    }
     let locks = Route::own_zone(service).await.segment("locks");
     let route = locks
         .segment(&show.name.to_string())
