@@ -49,6 +49,10 @@ fn make_quorum_only(members: &Members, load: &Load, member: usize) {
     assert_eq!(request(members, member, "GET", "/healthz"), Some(200));
     let refused = request(members, member, "POST", "/v1/locks/a?ttl=60s");
     assert_eq!(refused, Some(503));
+    for list in ["tickets", "sessions", "history/grants?stale=true"] {
+        let status = request(members, member, "GET", &format!("/v1/{list}"));
+        assert_eq!(status, Some(503), "{list}");
+    }
     wait_for_progress(load, "while one votes only");
 }
 

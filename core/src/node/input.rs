@@ -545,6 +545,14 @@ impl ClientRequest {
         )
     }
 
+    /// Whether this is a list for operators that contains present claims or sessions.
+    pub(in crate::node) const fn lists_live_claims(&self) -> bool {
+        if let Self::Stale(Query::History(query)) = self {
+            return query.live.is_some();
+        }
+        matches!(self, Self::Read(Query::Sessions(_) | Query::Waiting(_)))
+    }
+
     /// Whether only the group that owns the request's zone can answer it.
     pub const fn is_of_zone(&self) -> bool {
         if let Self::Read(query) | Self::Stale(query) = self {

@@ -152,9 +152,9 @@ impl NotReady {
             Self::Draining | Self::Drained { .. } => {
                 request.is_clients() && request.gives_back().is_none()
             }
-            Self::Behind { .. } | Self::Forked { .. } | Self::OnlyVotes | Self::NoFirstCopy => {
-                request.is_clients()
-            }
+            Self::Behind { .. } | Self::Forked { .. } | Self::NoFirstCopy => request.is_clients(),
+            // This server keeps no claims or sessions, so it would list none.
+            Self::OnlyVotes => request.is_clients() || request.lists_live_claims(),
             Self::OtherGroup | Self::NewZone | Self::ZoneMoving => request.is_of_zone(),
         }
     }

@@ -3,8 +3,13 @@
 use super::members::{A_WHILE, apply_change, assert_held, hold};
 use super::snapshots::{acquire_locks, applied, cluster_without_log_cache, follower};
 use super::*;
+use crate::base::ids::Fence;
+use crate::base::time::TimeOfDay;
 use crate::config::Role;
 use crate::node::output::{NotReady, QueryResult};
+use crate::query::{
+    ClaimFilter, HistoryQuery, LiveClaimQuery, LivePart, Scope, SessionQuery, TicketQuery,
+};
 
 /// Gives `node` another role, and waits until it has taken effect.
 fn set_role(world: &mut World, node: u64, role: Role) {
@@ -77,6 +82,34 @@ fn it_has_no_locks_and_refuses_clients_but_not_operators() {
         ..Policy::default()
     });
     apply_change(&mut world, arbiter, policy);
+}
+
+#[test]
+fn it_refuses_the_lists_that_would_be_empty_without_locks() {
+    let (mut world, arbiter) = cluster_with_witness();
+    let history = |live| {
+        let of = Scope::Lock(Key::from_path("a").unwrap());
+        ClientRequest::Stale(Query::History(Box::new(HistoryQuery { of, live })))
+    };
+    let holders = LiveClaimQuery {
+        filter: ClaimFilter::default(),
+        began: TimeOfDay::ZERO..=TimeOfDay::MAX,
+        part: LivePart::Grants(Fence::default()),
+        limit: 1,
+    };
+    let refused = Reply::Failed(Failure::NotReady(NotReady::OnlyVotes));
+    for request in [
+        ClientRequest::Read(Query::Sessions(SessionQuery::default())),
+        ClientRequest::Read(Query::Waiting(TicketQuery::default())),
+        history(Some(holders)),
+    ] {
+        let tag = world.submit(arbiter, RetryIdentity::None, request);
+        assert_eq!(world.reply(tag), Some(&refused));
+    }
+    // Past events come only from its files, which tell what they cover.
+    let tag = world.submit(arbiter, RetryIdentity::None, history(None));
+    world.run(MS * 100);
+    assert!(matches!(world.reply(tag), Some(Reply::Read(..))));
 }
 
 #[test]
