@@ -104,12 +104,19 @@ fn a_successor_restarts_with_an_extended_list() {
     members.run_member_command(&["remove", "3"], &[]);
     wait_until("it has left", || !votes(&members, 3));
     join(&mut members, 3, 4);
-    let (peer, client, http) = (members.peer(5), members.client(5), members.http(5));
+    let peer = members.peer(5);
+    let client = members.client(5);
+    let http = members.http(5);
     let fifth = format!("5 = {{ peer = '{peer}', client = '{client}', http = '{http}' }}");
     for member in 1..=3 {
         write_file(&members, member, &(members.config("kill", member) + &fifth));
     }
     assert_all_restart(&mut members);
+    members.run_member_command(&["transfer", "4"], &[]);
+    wait_until("the successor leads", || {
+        members.state(3, PATIENCE).is_some_and(|it| it.is_leader)
+    });
+    assert_eq!(members.leader(PATIENCE), 3);
 }
 
 #[test]

@@ -72,6 +72,8 @@ pub struct Members {
 pub struct State {
     /// The leader that the server knows.
     pub leader: Option<NodeId>,
+    /// Whether that is the server itself. After a replacement or a restore, its number is not the member's.
+    pub is_leader: bool,
     /// The last log position that it has applied.
     pub applied: Slot,
     /// The digest of its state at that position.
@@ -419,9 +421,10 @@ impl Members {
         else {
             return None;
         };
-        let leader = servers.iter().find(|row| row.leader);
+        let leader = servers.iter().find(|row| row.leader).map(|row| row.node);
         Some(State {
-            leader: leader.map(|row| row.node),
+            leader,
+            is_leader: leader == Some(native.server()),
             applied,
             digest,
         })
@@ -454,8 +457,10 @@ impl Members {
                 if member == not {
                     continue;
                 }
-                let leader = self.state(member, timeout).and_then(|state| state.leader);
-                if leader.is_some_and(|leader| leader == NodeId::new(member as u64)) {
+                if self
+                    .state(member, timeout)
+                    .is_some_and(|state| state.is_leader)
+                {
                     return member;
                 }
             }
