@@ -128,6 +128,10 @@ impl Plan {
             self.load.timeout = self.load.timeout.max(SECOND);
             self.host.sync_mean = self.host.sync_mean.min(4 * MS);
         }
+        // Such a server accepts one command for each sync, and refuses the others as busy, in no fair order.
+        if limits.commands == Some(1) {
+            self.host.sync_mean = self.host.sync_mean.min(4 * MS);
+        }
         if limits.batch_bytes.is_some_and(|few| few < FRAME_SMALL)
             || limits.reads.is_some_and(|few| few < READS_FEW)
         {
