@@ -136,6 +136,7 @@ impl Node {
         self.attach_session_early(zone, tag, client_request);
         let identity = request.identity();
         let to_check = request.depends_on_rights().then(|| request.clone());
+        let has_lost_search = self.would_lose_search(&request.body);
         match self.plan_request(&identity, zone, request.body)? {
             RequestPlan::Propose(operation) => {
                 let caller = ReplyTo {
@@ -151,6 +152,7 @@ impl Node {
                     is_request: true,
                     converts: matches!(operation, Operation::Convert(_) | Operation::Adopt { .. }),
                     returns: false,
+                    has_lost_search,
                     trace: request.trace,
                 };
                 let operation = user_scoped_operation(&user, operation);
@@ -472,6 +474,7 @@ impl Node {
             is_request: false,
             converts: false,
             returns: false,
+            has_lost_search: false,
             trace: TraceId::default(),
         };
         let proposal = self.pending.add(&command, caller, self.now, self.now);

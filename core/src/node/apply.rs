@@ -271,6 +271,13 @@ impl Node {
         if answer == Answer::Refused(Refusal::Outdated) {
             return self.repropose_late_command(tag, waiting);
         }
+        // Another attempt may have overtaken this one after the level rose. A retry keeps its search.
+        if caller.has_lost_search
+            && answer == Answer::Refused(Refusal::RequestIdReused)
+            && self.machine.level() >= Level::VERSION_0_4
+        {
+            return self.reply_failure(tag, Failure::Unknown);
+        }
         // A server that has applied no entry proposes without a deadline. A paused zone accepts such a
         // release, but its copy may lack it.
         if matches!(answer, Answer::Released { .. }) && self.is_concealed(caller.zone, slot) {

@@ -108,6 +108,7 @@ pub struct LogReplay {
     taints: taints::TaintLedger,
     pool: pools::search::PoolLedger,
     pool_claims: pools::ClaimsByKey,
+    session_pool_claims: pools::SessionClaims,
     devices: pools::devices::DeviceLedger,
     bookings: pools::bookings::BookingLedger,
     forced: forced_releases::ForcedGrants,
@@ -119,8 +120,8 @@ pub struct LogReplay {
     pub items: ItemChecker,
     /// Whether a command has used limits or work queues.
     has_work: bool,
-    /// How many entries in a row have left something overdue while they reviewed taints.
-    entries_behind_review: usize,
+    /// How many entries in a row have left something overdue while they reviewed taints or freed devices.
+    entries_without_room: usize,
     /// How many entries in a row have swept devices and ended nothing, although something was overdue.
     entries_behind_sweep: usize,
     /// The static grants of which no client has heard.
@@ -209,6 +210,7 @@ impl LogReplay {
             taints: taints::TaintLedger::default(),
             pool: pools::search::PoolLedger::default(),
             pool_claims: pools::ClaimsByKey::new(),
+            session_pool_claims: pools::SessionClaims::new(),
             devices: pools::devices::DeviceLedger::default(),
             bookings: pools::bookings::BookingLedger::default(),
             forced: forced_releases::ForcedGrants::default(),
@@ -217,7 +219,7 @@ impl LogReplay {
             permits: LimitChecker::default(),
             items: ItemChecker::default(),
             has_work: false,
-            entries_behind_review: 0,
+            entries_without_room: 0,
             entries_behind_sweep: 0,
             static_grants: StaticGrantChecker::default(),
             not_applied: NotAppliedChecker::default(),

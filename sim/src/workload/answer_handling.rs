@@ -1,6 +1,7 @@
 //! How a client reacts to answers.
 
 use super::operation::{Op, OpKind};
+use super::pools::keeps_search_hashes;
 use super::{Client, ClientAction, ClientContext, Session, WakeReason, ZONE, lease_validity_ns};
 use crate::Nanos;
 use crate::check::Checkers;
@@ -523,6 +524,7 @@ impl Client {
     }
 
     fn on_refused(&mut self, op: &Op, refusal: &Refusal, scene: &mut ClientContext<'_>) {
+        let may_reuse_keys = keeps_search_hashes(scene);
         let errors = &mut scene.checkers.errors;
         let local = self.clock.read(scene.now).as_nanos() + errors.clock_slack;
         match (&op.kind, refusal) {
@@ -566,6 +568,11 @@ impl Client {
             }
             (OpKind::Close, Refusal::Quota { .. }) => self.on_close_refused(op, scene),
             (OpKind::Forge, _) => {}
+            (_, Refusal::RequestIdReused) => errors.check(
+                may_reuse_keys,
+                "an upgrade does not turn a retry into another request",
+                || format!("client {}: {:?}", self.index, op.kind),
+            ),
             (_, Refusal::Forgotten) => errors.record(
                 "a retry gets its answer",
                 format!("client {}: {:?} was forgotten", self.index, op.kind),

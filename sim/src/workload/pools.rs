@@ -21,7 +21,7 @@ const COUNT_MAX: usize = 3;
 const OPEN_SEARCHES_MAX: usize = 2;
 
 /// A server below level 5 drops the hash, and knows a retry only by its candidates.
-fn keeps_search_hashes(scene: &ClientContext<'_>) -> bool {
+pub(super) fn keeps_search_hashes(scene: &ClientContext<'_>) -> bool {
     scene.checkers.replay.first_level() >= Level::VERSION_0_4
 }
 

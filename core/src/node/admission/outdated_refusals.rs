@@ -45,13 +45,16 @@ impl Node {
             None if is_reduced_below_level_6(&request.body) => {
                 self.machine.level() < Level::VERSION_0_5
             }
-            // Below level 5 a claim loses its search, and would then not match its first attempt.
-            None if matches!(&request.body, ClientRequest::Acquire(claim) if claim.search_hash.is_some()) => {
-                self.machine.level() < Level::VERSION_0_4
-            }
+            None if self.would_lose_search(&request.body) => true,
             None => matches!(request.body, ClientRequest::Elsewhere { .. }),
         };
         is_open.then_some(Sender::Authenticated)
+    }
+
+    /// Below level 5 a claim loses its search, and then does not match an attempt that has kept it.
+    pub(super) fn would_lose_search(&self, request: &ClientRequest) -> bool {
+        matches!(request, ClientRequest::Acquire(claim) if claim.search_hash.is_some())
+            && self.machine.level() < Level::VERSION_0_4
     }
 
     /// Whether a request that has passed the checks of its sender may still have to be deferred.

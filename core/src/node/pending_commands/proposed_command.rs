@@ -38,6 +38,8 @@ pub(in crate::node) struct ReplyTo {
     pub(in crate::node) converts: bool,
     /// The caller disconnected, and was told to ask again at any time.
     pub(in crate::node) returns: bool,
+    /// Whether the claim was proposed without its search, because the level was below 5.
+    pub(in crate::node) has_lost_search: bool,
     /// The ID of the request in the logs.
     pub(in crate::node) trace: TraceId,
 }

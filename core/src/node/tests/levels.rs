@@ -138,3 +138,44 @@ fn one_server_holds_the_level_until_it_starts_without_its_maximum() {
     world.run(MS * 4000);
     assert_eq!(levels(&world), [(Level::LATEST, Level::LATEST); 3]);
 }
+
+#[test]
+fn a_claim_that_lost_its_search_is_retried_if_another_attempt_has_kept_it() {
+    let mut world = upgraded_from(Level::VERSION_0_3);
+    world.nodes.remove(&3);
+    world.run(MS * 1000);
+    let leader = world.leader();
+    let follower = 3 - leader;
+    let client = RetryIdentity::Key(crate::base::ids::RequestId::new(7));
+    let search = |hash| {
+        let device = LockSet::one(Key::from_path("device").unwrap(), Mode::Exclusive);
+        ClientRequest::Acquire(Acquire {
+            any: Some(0),
+            search_hash: Some(hash),
+            ..Acquire::of(device, Lifetime::Lease { ttl_ms: 60_000 })
+        })
+    };
+    // The servers also forward their levels.
+    world.is_lost = |_, message| {
+        let is_claim = |command: &Bytes| command.windows(6).any(|it| it == b"device");
+        matches!(message, Message::Forward { proposals } if proposals.iter().any(|it| is_claim(&it.command)))
+    };
+    let overtaken = world.submit(follower, client, search(1));
+    world.run(MS * 100);
+    world.start(3);
+    world.run(MS * 4000);
+    assert_eq!(levels(&world), [(Level::LATEST, Level::LATEST); 3]);
+    let overtaking = world.submit(leader, client, search(1));
+    assert!(matches!(world.answer(overtaking), Answer::Granted(_)));
+
+    world.is_lost = |_, _| false;
+    world.run(MS * 4000);
+    let unknown = Reply::Failed(Failure::Unknown);
+    assert_eq!(world.reply(overtaken), Some(&unknown));
+    let retry = world.submit(follower, client, search(1));
+    let other = world.submit(follower, client, search(2));
+    world.run(MS * 100);
+    assert!(matches!(world.answer(retry), Answer::Granted(_)));
+    let reused = crate::protocol::answer::Refusal::RequestIdReused;
+    assert_eq!(world.answer(other), &Answer::Refused(reused));
+}

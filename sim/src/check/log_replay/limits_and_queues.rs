@@ -33,7 +33,8 @@ pub(super) fn is_limit_or_item_command(command: &Command) -> bool {
 
 impl LogReplay {
     /// How many more keys an entry with so many commands could have ended, if its events used `spent`.
-    /// Counters, items, pools and reviews of taints use room without an event, which matters only if entries have little.
+    /// Counters, items, pools and reviews of taints use room without an event. Unless entries have little, that may delay
+    /// expiry only for a few entries in a row.
     pub(super) fn remaining_entry_budget(
         &mut self,
         spent: usize,
@@ -42,8 +43,11 @@ impl LogReplay {
     ) -> usize {
         let has_reviewed_taints = resumed_work.contains(&UnfinishedWork::TaintReview);
         let is_overdue = || self.locks.is_anything_overdue(self.stamp);
-        self.entries_behind_review = match has_reviewed_taints && is_overdue() {
-            true => self.entries_behind_review + 1,
+        // Showing a few freed devices to many claims can use a whole budget, however large.
+        let may_have_freed_devices = self.devices.is_in_use && spent > 0;
+        let may_lack_room = has_reviewed_taints || may_have_freed_devices;
+        self.entries_without_room = match may_lack_room && is_overdue() {
+            true => self.entries_without_room + 1,
             false => 0,
         };
         // Opening a zone begins a sweep, even if no claim has asked for a pool.
@@ -52,7 +56,7 @@ impl LogReplay {
             true => self.entries_behind_sweep + 1,
             false => 0,
         };
-        if (1..=ENTRIES_WITHOUT_TURN_MAX).contains(&self.entries_behind_review) {
+        if (1..=ENTRIES_WITHOUT_TURN_MAX).contains(&self.entries_without_room) {
             return 0;
         }
         let shares_with_sweep = has_swept && self.entries_behind_sweep <= ENTRIES_WITHOUT_TURN_MAX;

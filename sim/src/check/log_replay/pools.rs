@@ -8,14 +8,17 @@ pub(super) mod selectors;
 use super::LogReplay;
 use crate::check::Violations;
 use crate::run::coverage::{Mark, Marks};
-use std::collections::BTreeMap;
-use tenure_core::base::ids::RequestId;
+use std::collections::{BTreeMap, BTreeSet};
+use tenure_core::base::feature_level::Level;
+use tenure_core::base::ids::{RequestId, RequestSeq, SessionId};
 use tenure_core::base::limits::LEASE_MS_MAX;
 use tenure_core::protocol::answer::{Answer, Refusal};
 use tenure_core::protocol::command::{Acquire, Command, Lifetime, Operation, RetryIdentity};
 
 /// The first claim for a pool under each key.
 pub(super) type ClaimsByKey = BTreeMap<RequestId, Acquire>;
+/// The numbers of the sessions' claims for pools.
+pub(super) type SessionClaims = BTreeSet<(SessionId, RequestSeq)>;
 
 impl LogReplay {
     /// Clients use a key for another request only after its claim for a pool was granted.
@@ -41,11 +44,31 @@ impl LogReplay {
                 Mark::RetryWithOtherCandidates,
             );
         }
+        let is_refused = *answer == Answer::Refused(Refusal::RequestIdReused);
+        // The log cannot match such an attempt. The clients check that they are not told so.
+        let has_lost_search = self.track_search(command) && self.first_level() < Level::VERSION_0_4;
         errors.check(
-            is_reused == (*answer == Answer::Refused(Refusal::RequestIdReused)),
+            is_reused == is_refused || has_lost_search,
             "a key stands for one request",
             || format!("{command:?} was answered {answer:?}"),
         );
+    }
+
+    /// Returns whether a claim was proposed below level 5, and follows an attempt that has kept its search.
+    fn track_search(&mut self, command: &Command) -> bool {
+        let Operation::Acquire(claim) = &command.operation else {
+            return false;
+        };
+        let has_search = claim.search_hash.is_some();
+        match command.client {
+            RetryIdentity::None => false,
+            RetryIdentity::Key(id) => !has_search && self.pool_claims.contains_key(&id),
+            RetryIdentity::Session { id, seq, .. } if has_search => {
+                self.session_pool_claims.insert((id, seq));
+                false
+            }
+            RetryIdentity::Session { id, seq, .. } => self.session_pool_claims.contains(&(id, seq)),
+        }
     }
 
     /// Whether a new claim for any has its count of locks that are neither tainted nor its owner's.
