@@ -9,7 +9,7 @@ use dev_zone::DevZoneFallback;
 use dialing::Dialing;
 use latency_probe::LatencyMonitor;
 use no_server_detection::UnreachableDetector;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::fmt::{self, Debug, Formatter};
 use std::pin::Pin;
@@ -44,7 +44,7 @@ pub(crate) const CALLS_QUEUED_MAX: usize = 1024;
 /// possible guard and call, so that those always have room.
 pub(crate) const MESSAGES_QUEUED_MAX: usize = 2 * (HELD_GRANTS_MAX + CALLS_MAX + CALLS_QUEUED_MAX);
 /// How many commands the task takes before it sends anything.
-const BATCH_MAX: usize = 256;
+pub(crate) const BATCH_MAX: usize = 256;
 /// The state of a grant that this client does not track any more.
 const GONE: GrantState = GrantState {
     news: GrantEvent::Lost(Loss::Time),
@@ -163,6 +163,8 @@ struct Driver {
     io: DriverIo,
     waiters: BTreeMap<CallId, CallWaiter>,
     guards: BTreeMap<Fence, watch::Sender<GrantState>>,
+    /// The grants that had news after their last guard was dropped.
+    unguarded: BTreeSet<Fence>,
     /// Counts down the numbers of the task's own calls, whose answers are ignored.
     internal_call_id: u64,
     outputs: Vec<Output>,
@@ -251,6 +253,7 @@ pub(crate) fn start(
         io,
         waiters: BTreeMap::new(),
         guards: BTreeMap::new(),
+        unguarded: BTreeSet::new(),
         internal_call_id: u64::MAX,
         outputs: Vec::new(),
         config: teller,
@@ -290,6 +293,7 @@ impl Driver {
         self.ask_about_optional_zone();
         loop {
             self.flush_outputs();
+            self.release_unguarded_grants();
             let is_unused = self.is_finishing && self.is_unused();
             let is_connected = self.io.is_connected();
             let inbox = &mut self.inbox;
@@ -563,14 +567,31 @@ impl Driver {
     }
 
     fn publish_grant_event(&mut self, fence: Fence, news: GrantEvent) {
-        let Some(teller) = self.guards.get(&fence) else {
+        let Some(sender) = self.guards.get(&fence) else {
             return;
         };
-        teller.send_modify(|state| state.update(news));
-        if teller.is_closed() {
-            self.release(fence); // all its guards are gone without a command
-        } else if matches!(news, GrantEvent::Lost(_)) {
+        sender.send_modify(|state| state.update(news));
+        if matches!(news, GrantEvent::Lost(_)) {
             self.guards.remove(&fence);
+        } else if sender.is_closed() {
+            self.unguarded.insert(fence);
+        }
+    }
+
+    /// Releases the grants whose guards are gone without a command. That is known only when the inbox
+    /// is empty: a guard's last command may ask to keep the lock, or to end it in another way.
+    fn release_unguarded_grants(&mut self) {
+        while !self.unguarded.is_empty() && self.inbox.is_empty() {
+            for fence in std::mem::take(&mut self.unguarded) {
+                if self
+                    .guards
+                    .get(&fence)
+                    .is_some_and(watch::Sender::is_closed)
+                {
+                    self.release(fence);
+                }
+            }
+            self.flush_outputs();
         }
     }
 
@@ -589,6 +610,7 @@ impl Driver {
                     self.start_internal_call(ClientCall::CloseSession);
                 }
                 self.flush_outputs();
+                self.release_unguarded_grants();
                 if self.client.is_idle() {
                     return;
                 }

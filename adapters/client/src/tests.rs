@@ -17,6 +17,7 @@ mod bookings;
 mod claims;
 mod convert;
 mod discovery;
+mod guard_end;
 mod guard_events;
 mod handover;
 mod items;

@@ -63,7 +63,9 @@ impl Client {
             timeout: None,
         };
         let _permit = self.take_guard_permit()?; // reserves room for the message to the client's task
-        let ServerMessage::Decided { answer, token, .. } = self.call(call).await?.message else {
+        // The reply guards the grant, so it must live until `Forget` is sent.
+        let reply = self.call(call).await?;
+        let ServerMessage::Decided { answer, token, .. } = reply.message else {
             return Err(Error::Confused);
         };
         match (answer, token) {
