@@ -139,6 +139,33 @@ fn one_server_holds_the_level_until_it_starts_without_its_maximum() {
     assert_eq!(levels(&world), [(Level::LATEST, Level::LATEST); 3]);
 }
 
+fn search(search_hash: u64) -> ClientRequest {
+    let device = LockSet::one(Key::from_path("device").unwrap(), Mode::Exclusive);
+    ClientRequest::Acquire(Acquire {
+        any: Some(0),
+        search_hash: Some(search_hash),
+        ..Acquire::of(device, Lifetime::Lease { ttl_ms: 60_000 })
+    })
+}
+
+#[test]
+fn a_reused_key_is_refused_while_claims_lose_their_search() {
+    let mut world = upgraded_from(Level::VERSION_0_3);
+    world.nodes.remove(&3);
+    world.run(MS * 1000);
+    let leader = world.leader();
+    let client = RetryIdentity::Key(crate::base::ids::RequestId::new(7));
+    let lock = LockSet::one(Key::from_path("other").unwrap(), Mode::Exclusive);
+    let named = Acquire::of(lock, Lifetime::Lease { ttl_ms: 60_000 });
+    let first = world.submit(leader, client, ClientRequest::Acquire(named));
+    world.run(MS * 100);
+    assert!(matches!(world.answer(first), Answer::Granted(_)));
+    let other = world.submit(leader, client, search(1));
+    world.run(MS * 100);
+    let reused = crate::protocol::answer::Refusal::RequestIdReused;
+    assert_eq!(world.answer(other), &Answer::Refused(reused));
+}
+
 #[test]
 fn a_claim_that_lost_its_search_is_retried_if_another_attempt_has_kept_it() {
     let mut world = upgraded_from(Level::VERSION_0_3);
@@ -147,14 +174,6 @@ fn a_claim_that_lost_its_search_is_retried_if_another_attempt_has_kept_it() {
     let leader = world.leader();
     let follower = 3 - leader;
     let client = RetryIdentity::Key(crate::base::ids::RequestId::new(7));
-    let search = |hash| {
-        let device = LockSet::one(Key::from_path("device").unwrap(), Mode::Exclusive);
-        ClientRequest::Acquire(Acquire {
-            any: Some(0),
-            search_hash: Some(hash),
-            ..Acquire::of(device, Lifetime::Lease { ttl_ms: 60_000 })
-        })
-    };
     // The servers also forward their levels.
     world.is_lost = |_, message| {
         let is_claim = |command: &Bytes| command.windows(6).any(|it| it == b"device");
