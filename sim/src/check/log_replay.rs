@@ -362,7 +362,7 @@ impl LogReplay {
         let spent = forgotten + self.on_machine_events(&events, &commands, beliefs, errors, marks);
         self.track_static_grants(&commands, &events, marks);
         self.record_unsaved_kill_causes(level_before, &events);
-        let budget = self.remaining_entry_budget(spent, commands.len(), &resumed_work);
+        let budget = self.remaining_entry_budget(spent, &events, commands.len(), &resumed_work);
         self.locks.on_entry_applied(self.stamp, budget, errors);
         self.record_past_intervals(&events, &commands);
         self.check_owners(errors);

@@ -38,13 +38,14 @@ impl LogReplay {
     pub(super) fn remaining_entry_budget(
         &mut self,
         spent: usize,
+        events: &[Event],
         commands: usize,
         resumed_work: &[UnfinishedWork],
     ) -> usize {
         let has_reviewed_taints = resumed_work.contains(&UnfinishedWork::TaintReview);
         let is_overdue = || self.locks.is_anything_overdue(self.stamp);
         // Showing a few freed devices to many claims can use a whole budget, however large.
-        let may_have_freed_devices = self.devices.is_in_use && spent > 0;
+        let may_have_freed_devices = events.iter().any(|event| self.may_free_device(event));
         let may_lack_room = has_reviewed_taints || may_have_freed_devices;
         self.entries_without_room = match may_lack_room && is_overdue() {
             true => self.entries_without_room + 1,

@@ -74,6 +74,21 @@ impl LogReplay {
         self.pool.devices(selector).any(|it| it == key)
     }
 
+    /// Whether waiting claims may have to be shown a device after this event. A claim that ends or is
+    /// passed over frees the devices that it kept from later ones.
+    pub(in crate::check::log_replay) fn may_free_device(&self, event: &Event) -> bool {
+        match event {
+            Event::Lost { keys, .. } => {
+                self.devices.is_in_use && self.pool.keys().any(|device| keys.contains(device))
+            }
+            Event::Ended { ticket, .. } | Event::PassedOver { ticket } => {
+                let demand = self.devices.demands.get(ticket);
+                demand.is_some_and(|demand| demand.offer.is_some() || !demand.possible.is_empty())
+            }
+            _ => false,
+        }
+    }
+
     pub(in crate::check::log_replay) fn on_devices_granted(
         &mut self,
         claim: &Acquire,
