@@ -69,6 +69,8 @@ struct SnapshotDownload {
     progress_at: HostTime,
     /// How often a source did not answer since the last chunk arrived.
     timeouts: usize,
+    /// Whether the source has offered a newer snapshot since the last chunk arrived.
+    has_newer_offer: bool,
     /// Peers that offered another snapshot instead.
     denied: BTreeSet<NodeId>,
     /// The newest offer that is older than this snapshot. It is used if no peer has this one any
@@ -88,6 +90,7 @@ impl SnapshotDownload {
             held: BTreeMap::new(),
             progress_at: now,
             timeouts: 0,
+            has_newer_offer: false,
             denied: BTreeSet::new(),
             fallback: None,
         }
@@ -375,14 +378,21 @@ impl Replica {
         let offer = OfferedSnapshot { from, id, chunks };
         let is_of_use = self.is_offer_useful(offer);
         if let Some(incoming) = &mut self.transfer.incoming {
-            // Only an offer of the current source matters: it no longer has the snapshot that is
-            // being fetched.
+            // Only an offer of the current source matters: it may no longer have the snapshot that
+            // is being fetched.
             if incoming.is_complete() || incoming.source != from || incoming.id == id {
                 return;
             }
             if id.slot <= incoming.id.slot || !is_of_use {
                 incoming.on_other_offer(offer, is_of_use);
                 return self.switch_snapshot_source(out);
+            }
+            // The offer may answer an old request that arrived late. Asking again costs one round
+            // trip, and believing the offer costs all chunks so far.
+            if incoming.next > 0 && !incoming.has_newer_offer {
+                incoming.has_newer_offer = true;
+                incoming.requested = incoming.next;
+                return self.request_chunks(out);
             }
         }
         if is_of_use {
@@ -436,7 +446,9 @@ impl Replica {
                 bytes,
             }));
             incoming.next += 1;
-            (incoming.progress_at, incoming.timeouts) = (self.now, 0);
+            incoming.progress_at = self.now;
+            incoming.timeouts = 0;
+            incoming.has_newer_offer = false;
         }
         self.request_chunks(out);
     }

@@ -420,7 +420,7 @@ impl World {
 
     fn send(&mut self, from: usize, to: usize, message: Message) {
         if let Message::SnapshotGet { id, .. } = message {
-            self.on_chunk_requested(from, id);
+            self.on_chunk_requested(from, to, id);
         }
         let from_boot = self.servers[from].boot_number();
         let to_start = self.servers[to].start;

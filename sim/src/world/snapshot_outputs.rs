@@ -85,12 +85,14 @@ impl World {
         message: &Message,
     ) {
         let at = self.now;
-        if let Message::SnapshotOffer { id, .. } = message {
-            self.check_snapshot_offer(to, from, boot, *id);
-        }
         let Some(process) = self.servers[to].process() else {
             return;
         };
+        if let Message::SnapshotOffer { id, .. } = message {
+            let view = process.node.view();
+            let leads = view.role == "leader" && id.slot > view.decided;
+            self.marks.hit_if(leads, Mark::OfferedWhileLeading);
+        }
         if let Message::SnapshotChunk { id, .. } = message
             && !process.snapshots.is_busy()
             && process.requested_snapshot == Some(*id)
@@ -107,47 +109,38 @@ impl World {
         }
     }
 
-    /// A server that is fetching a snapshot is offered a newer one instead. That may happen because
-    /// messages overtake each other, but not again and again: under load the server would never
+    /// Notes that a server asks `source` for a chunk. A fetch may begin again with a newer snapshot
+    /// because messages overtake each other, but not again and again: under load it would never
     /// finish.
-    fn check_snapshot_offer(&mut self, to: usize, from: usize, boot: Boot, id: SnapshotId) {
+    pub(super) fn on_chunk_requested(&mut self, index: usize, source: usize, id: SnapshotId) {
         let now = self.now;
-        let has_space = self.servers[from]
+        let source_boot = self.servers[source].boot_number();
+        let has_space = self.servers[source]
             .process_ref()
             .is_some_and(|process| !process.snapshots.was_pruned);
-        let Some(process) = self.servers[to].process() else {
+        let Some(process) = self.servers[index].process() else {
             return;
         };
-        let view = process.node.view();
-        let leads = view.role == "leader" && id.slot > view.decided;
-        self.marks.hit_if(leads, Mark::OfferedWhileLeading);
+        process.requested_snapshot = Some(id);
         let is_cut = |last: &mut FetchedChunk| {
-            last.source == (from, boot) && last.id.slot < id.slot && now - last.at < FRESH
+            last.source == (source, source_boot) && last.id.slot < id.slot && now - last.at < FRESH
         };
         let Some(last) = process.fetched.take_if(is_cut) else {
             return;
         };
         process.fetch_restarts += u32::from(has_space);
-        let errors = &mut self.checkers.errors;
-        let stays = process.fetch_restarts <= TAKEN_AWAY_MAX;
-        errors.check(
-            stays,
+        self.checkers.errors.check(
+            process.fetch_restarts <= TAKEN_AWAY_MAX,
             "a server that fetches a snapshot completes it",
             || {
-                let to = to + 1;
-                let from = from + 1;
                 format!(
-                    "server {from} sends server {to} snapshot {id} after a part of {}",
+                    "server {} asks server {} for snapshot {id} after a part of {}",
+                    index + 1,
+                    source + 1,
                     last.id
                 )
             },
         );
-    }
-
-    pub(super) fn on_chunk_requested(&mut self, index: usize, id: SnapshotId) {
-        if let Some(process) = self.servers[index].process() {
-            process.requested_snapshot = Some(id);
-        }
     }
 
     /// A fetch ended, successfully or not. A later offer does not interrupt it.

@@ -165,6 +165,7 @@ fn a_source_that_has_only_a_newer_one_begins_anew() {
     let newer = snapshot(120, 1);
     let stranger = receive(&mut learner, 3, 3, offer(newer, 2));
     assert!(stranger.is_empty(), "the source still has it");
+    receive(&mut learner, 4, 2, offer(newer, 2));
     let out = receive(&mut learner, 4, 2, offer(newer, 2));
     assert!(out.contains(&Effect::Abandon { id: ID }));
     assert_eq!(requested_chunks(&out), [(2, 0), (2, 1)]);
@@ -174,6 +175,19 @@ fn a_source_that_has_only_a_newer_one_begins_anew() {
         [(3, 0), (3, 1)],
         "it has gone back"
     );
+}
+
+#[test]
+fn answers_to_late_requests_discard_no_fetched_chunk() {
+    let mut learner = replica(1, 7);
+    receive(&mut learner, 1, 2, offer(ID, 6));
+    receive(&mut learner, 2, 2, chunk(ID, 0));
+    for index in 1..6 {
+        let out = receive(&mut learner, 3, 2, offer(snapshot(120, 1), 2));
+        assert_eq!(requested_chunks(&out).first(), Some(&(2, index)));
+        let out = receive(&mut learner, 3, 2, chunk(ID, index));
+        assert_eq!(received_chunks(&out), [index]);
+    }
 }
 
 #[test]
