@@ -23,6 +23,8 @@ pub const HEADER_BYTES: usize = 16;
 const VERSION: u8 = 1;
 /// The code of a `LeaderStart` entry.
 const LEADER_START: u8 = 1;
+/// The code of a stop-sign.
+const STOP: u8 = 3;
 
 /// The kinds of log entries.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
@@ -151,7 +153,7 @@ impl Entry {
             0 => EntryKind::Noop,
             LEADER_START => EntryKind::LeaderStart,
             2 => EntryKind::Batch,
-            3 => EntryKind::Stop,
+            STOP => EntryKind::Stop,
             found => return Err(EntryError::Kind { found }),
         };
         if reserved != 0 {
@@ -240,6 +242,11 @@ pub fn peek_leader_start(bytes: &[u8], slot: Slot) -> Option<LeadershipStart> {
     Some(LeadershipStart { ballot, slot })
 }
 
+/// Whether the encoded entry `bytes` is a stop-sign. Reads only one byte of the entry.
+pub(crate) fn is_stop_sign(bytes: &[u8]) -> bool {
+    bytes.get(1) == Some(&STOP)
+}
+
 /// Iterates over the commands of an entry.
 #[derive(Clone, Debug)]
 pub struct Commands<'a> {
@@ -322,7 +329,7 @@ impl EntryBuilder {
             EntryKind::Noop => 0,
             EntryKind::LeaderStart => LEADER_START,
             EntryKind::Batch => 2,
-            EntryKind::Stop => 3,
+            EntryKind::Stop => STOP,
         };
         let mut head = self.bytes.get_mut(..HEADER_BYTES).unwrap_or_default();
         assert!(

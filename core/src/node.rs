@@ -427,6 +427,11 @@ impl Node {
             }
         };
         self.replica.audit().map_err(violation("replica"))?;
+        if self.machine.shared_config().epoch() > self.replica.latest_known_epoch() {
+            return Err(violation("node")(
+                "an applied stop-sign has not ended its epoch",
+            ));
+        }
         self.pending.audit().map_err(violation("node"))?;
         self.watches.audit().map_err(violation("node"))
     }

@@ -182,7 +182,12 @@ impl Replica {
         let mut election = ElectionState::new(now, recovered.promised, followed);
         election.set_timeout(config.election_timeout());
         let peers = config.peers().map(|node| (node, Peer::default())).collect();
-        let mut log = MemoryLog::new(config.membership(), recovered.decided, recovered.accepted);
+        let mut log = MemoryLog::new(
+            config.membership(),
+            recovered.decided,
+            recovered.stop_sign,
+            recovered.accepted,
+        );
         log.record_leader_start(Some(recovered.started));
         let mut replica = Self {
             rng: Rng::new(seed),

@@ -128,6 +128,10 @@ impl Disk {
             Record::Decided { .. } | Record::DecidedHint { .. } => None,
         });
         let followed = followed.max();
+        let mut covered = best.range(..=decided).map(|(_, found)| &found.entry);
+        let stop_sign = covered
+            .rfind(|entry| entry.next_membership().is_some())
+            .cloned();
         best.retain(|slot, _| *slot > decided);
         let accepted = best.into_values().collect();
         RecoveredState {
@@ -135,6 +139,7 @@ impl Disk {
             promised: self.promised,
             membership: self.membership.clone(),
             decided,
+            stop_sign,
             accepted,
             started,
             followed,

@@ -46,6 +46,9 @@ pub struct RecoveredState {
     pub membership: Option<Membership>,
     /// The slot up to which everything is decided and can be read from the log.
     pub decided: Slot,
+    /// The last stop-sign up to `decided`, unless the snapshot covers it. The superblock may not
+    /// have its epoch yet (rule 29).
+    pub stop_sign: Option<Entry>,
     /// The accepted entries above `decided`, each with the highest ballot for its slot.
     pub accepted: Vec<RecoveredEntry>,
     /// The latest leader whose `LeaderStart` is in the log, decided or not.

@@ -22,7 +22,7 @@ use super::leader::LeaderState;
 use super::leader_fitness::DiskSpace;
 use super::promise_quorum::quorum_value;
 use super::{Effect, Replica, Role};
-use crate::base::ids::{Ballot, RecordNo, Slot};
+use crate::base::ids::{Ballot, Epoch, RecordNo, Slot};
 use crate::base::limits::OPEN_SLOTS_MAX;
 use crate::base::time::HostTime;
 use crate::config::{Membership, SharedConfig};
@@ -98,6 +98,14 @@ impl Replica {
     /// it neither votes nor leads.
     pub(super) const fn is_between_epochs(&self) -> bool {
         self.epoch_change.ended.is_some() || self.epoch_change.is_beginning()
+    }
+
+    /// The epoch that this server is in, or is about to begin.
+    pub(crate) fn latest_known_epoch(&self) -> Epoch {
+        let EpochChange { ended, begins } = &self.epoch_change;
+        let next = ended.as_ref().map(|turn| &turn.next);
+        let next = next.or(begins.as_ref().map(|(next, _)| next));
+        next.map_or(self.config.epoch(), Membership::epoch)
     }
 
     /// Ends the epoch if `shared` asks for other voters and these are ready. `applied` is the last
@@ -207,11 +215,7 @@ impl Replica {
     /// Ends the epoch, because the stop-sign that names `next` is decided. This server no longer
     /// votes in it, and what it accepted above the sign is void (rule 28).
     pub(crate) fn end_epoch(&mut self, next: Membership) {
-        let EpochChange { ended, begins } = &self.epoch_change;
-        let latest = ended.as_ref().map(|turn| &turn.next);
-        let latest = latest.or(begins.as_ref().map(|(next, _)| next));
-        let epoch = latest.map_or(self.config.epoch(), Membership::epoch);
-        if next.epoch() <= epoch {
+        if next.epoch() <= self.latest_known_epoch() {
             return;
         }
         assert!(
@@ -219,7 +223,8 @@ impl Replica {
             "an epoch ends when its stop-sign is decided"
         );
         self.log.drop_undecided();
-        let was_leader = ended.as_ref().is_some_and(|turn| turn.was_leader);
+        let ended = self.epoch_change.ended.as_ref();
+        let was_leader = ended.is_some_and(|turn| turn.was_leader);
         self.epoch_change.ended = Some(EndedEpoch {
             next,
             records: self.records,

@@ -61,10 +61,12 @@ impl MemoryLog {
     pub(super) fn new(
         membership: &Membership,
         decided: Slot,
+        stop_sign: Option<Entry>,
         recovered: Vec<RecoveredEntry>,
     ) -> Self {
         let mut log = Self {
             decided,
+            stop: stop_sign,
             ..Self::default()
         };
         for found in recovered.into_iter().filter(|found| found.slot > decided) {

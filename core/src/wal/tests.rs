@@ -9,10 +9,11 @@ use super::testing::{
     DiskImage, LogModel, WrittenLog, accepted, ballot, entry, matches_model, superblock,
 };
 use super::{ATOM_BYTES, SECTOR_BYTES};
-use crate::base::ids::{RecordNo, Seed, SegmentNo, Slot};
+use crate::base::ids::{Epoch, NodeId, RecordNo, Seed, SegmentNo, Slot};
 use crate::base::rng::Rng;
 use crate::base::time::ClusterTime;
-use crate::entry::{Entry, LeadershipStart};
+use crate::config::{Membership, Role, Seat};
+use crate::entry::{Entry, EntryKind, LeadershipStart};
 use crate::replica::durable_state::Record;
 use alloc::vec::Vec;
 use bytes::Bytes;
@@ -467,6 +468,32 @@ fn the_log_names_the_last_followed_leader_also_below_what_is_decided() {
     let (recovered, _) = log.image.recover().unwrap().confirm_durable();
     assert_eq!(recovered.decided, Slot::new(2));
     assert_eq!(recovered.followed, Some(ballot(4)));
+}
+
+/// A server may write a hint between two epochs. Without the stop-sign, a restart would leave it in
+/// the epoch that has ended.
+#[test]
+fn the_log_names_the_last_decided_stop_sign_below_the_hint() {
+    let stop_sign = |epoch, slot| {
+        let seat = Seat {
+            node: NodeId::new(1),
+            role: Role::Voter,
+        };
+        let next = Membership::new(Epoch::new(epoch), Slot::new(slot), alloc::vec![seat]).unwrap();
+        Entry::new(EntryKind::Stop, ClusterTime::ZERO, &[next.encode()])
+    };
+    let mut log = WrittenLog::new();
+    log.append(accepted(1, 1, stop_sign(2, 1)));
+    log.append(accepted(1, 2, stop_sign(3, 2)));
+    log.append(Record::DecidedHint { upto: Slot::new(2) });
+    // One stop-sign is replaced before it is decided, and another one is undecided.
+    log.append(accepted(1, 3, stop_sign(4, 3)));
+    log.append(accepted(2, 3, entry(2, 1, 10)));
+    log.append(accepted(2, 4, stop_sign(4, 4)));
+    log.append(Record::DecidedHint { upto: Slot::new(3) });
+    log.sync();
+    let (recovered, _) = log.image.recover().unwrap().confirm_durable();
+    assert_eq!(recovered.stop_sign, Some(stop_sign(3, 2)));
 }
 
 /// A machine that starts empty is told how much it is going to apply.

@@ -230,11 +230,16 @@ impl Server {
             .iter()
             .filter_map(|(slot, found)| found.entry.leader_start_at(*slot));
         let started = starts.max().unwrap_or_default();
+        let mut covered = best.range(..=decided).map(|(_, found)| &found.entry);
+        let stop_sign = covered
+            .rfind(|entry| entry.next_membership().is_some())
+            .cloned();
         let recovered = RecoveredState {
             boot: Boot::new(self.boot),
             promised: self.promise,
             membership: self.membership.clone(),
             decided,
+            stop_sign,
             accepted: best.split_off(&decided.next()).into_values().collect(),
             started,
             followed,

@@ -128,12 +128,15 @@ impl MemoryDisk {
         let decided = log.decided.max(newest.map_or(log.decided, |it| it.id.slot));
         let entries = log.entries.values();
         let starts = entries.filter_map(|it| it.entry.leader_start_at(it.slot));
+        let mut covered = log.entries.range(..=decided).map(|(_, it)| &it.entry);
+        let stop_sign = covered.rfind(|entry| entry.next_membership().is_some());
         let accepted = log.entries.range(decided.next()..);
         let recovered = RecoveredState {
             boot,
             promised: self.promised,
             membership: self.membership.clone(),
             decided,
+            stop_sign: stop_sign.cloned(),
             accepted: accepted.map(|(_, it)| it.clone()).collect(),
             started: starts.max().unwrap_or_default(),
             followed: log.followed,

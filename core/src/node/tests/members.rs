@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::base::ids::Epoch;
-use crate::config::{PlannedRole, Role};
+use crate::config::{KeyHash, PlannedRole, Role};
 use crate::node::input::Admin;
 use crate::node::output::{HaltReason, OperatorEvent};
 use crate::protocol::command::Configure;
@@ -297,6 +297,40 @@ fn a_change_survives_a_crash_anywhere() {
         let leader = world.leader();
         assert_held(&mut world, leader, "a");
     }
+}
+
+/// A change of permissions makes a server write a hint, even while its next epoch is on the way to
+/// the superblock.
+#[test]
+fn a_server_that_restarts_between_two_epochs_begins_the_next_one() {
+    let mut world = World::new(3);
+    world.run(MS * 300);
+    let leader = world.leader();
+    let slow = 1 + leader % 3;
+    world.slow_disk(slow, MS * 500);
+    apply_change(&mut world, leader, add(4));
+    start_empty_server(&mut world, 4);
+    let new_key = Change::ApiKey {
+        user: "ci".into(),
+        hash: KeyHash::of("ci"),
+        ttl_ms: 60_000,
+        is_only: false,
+        right: None,
+    };
+    world.run(MS * 500);
+    apply_change(&mut world, leader, new_key);
+    world.run(MS * 300);
+    let next = world.nodes[&leader].config.membership().clone();
+    let disk = &world.disks[&slow];
+    let covers_stop_sign =
+        |record: &Record| matches!(record, Record::DecidedHint { upto } if *upto >= next.base());
+    assert_eq!(next.epoch(), Epoch::new(2));
+    assert!(disk.records.iter().any(covers_stop_sign));
+    assert_eq!(disk.membership, None, "the superblock has the first epoch");
+
+    world.start(slow);
+    world.run(A_WHILE * 2);
+    assert_eq!(voters(&world), [1, 2, 3, 4]);
 }
 
 /// All other members are replaced while one is away. Returns the cluster when that member comes

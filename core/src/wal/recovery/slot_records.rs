@@ -12,6 +12,7 @@ use crate::wal::superblock::Superblock;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use bytes::Bytes;
+use core::mem;
 
 #[derive(Debug)]
 struct SlotRecord {
@@ -21,12 +22,23 @@ struct SlotRecord {
     location: LogDamage,
 }
 
+impl SlotRecord {
+    fn into_entry(self) -> Result<Entry, LogDamage> {
+        Entry::parse(self.payload).map_err(|error| LogDamage {
+            problem: DamageKind::Entry(error),
+            ..self.location
+        })
+    }
+}
+
 /// The record that counts for each slot above the last hint. Lower slots stay in the log or in the
 /// snapshot.
 #[derive(Debug, Default)]
 pub(super) struct SlotRecords {
     decided: Slot,
     undecided: BTreeMap<Slot, SlotRecord>,
+    /// The last stop-sign that a hint covers.
+    stop_sign: Option<SlotRecord>,
     /// The latest leader whose `LeaderStart` is in the log, decided or not.
     started: LeadershipStart,
     /// The highest ballot of all accepts, decided or not. It is also the ballot of the last accept,
@@ -107,7 +119,10 @@ impl SlotRecords {
         if held != upto.get() - self.decided.get() {
             return Err(DamageKind::SlotMissing { upto });
         }
-        self.undecided = self.undecided.split_off(&upto.next());
+        let above = self.undecided.split_off(&upto.next());
+        let mut covered = mem::replace(&mut self.undecided, above).into_values();
+        let stop_sign = covered.rfind(|record| entry::is_stop_sign(&record.payload));
+        self.stop_sign = stop_sign.or(self.stop_sign.take());
         self.decided = upto;
         Ok(())
     }
@@ -116,14 +131,10 @@ impl SlotRecords {
     pub(super) fn finish(self, superblock: &Superblock) -> Result<RecoveredState, LogDamage> {
         let mut accepted = Vec::with_capacity(self.undecided.len());
         for (slot, winner) in self.undecided {
-            let entry = Entry::parse(winner.payload).map_err(|error| LogDamage {
-                problem: DamageKind::Entry(error),
-                ..winner.location
-            })?;
             accepted.push(RecoveredEntry {
                 slot,
                 ballot: winner.ballot,
-                entry,
+                entry: winner.into_entry()?,
             });
         }
         Ok(RecoveredState {
@@ -131,6 +142,7 @@ impl SlotRecords {
             promised: superblock.promised,
             membership: superblock.membership.clone(),
             decided: self.decided,
+            stop_sign: self.stop_sign.map(SlotRecord::into_entry).transpose()?,
             accepted,
             started: self.started,
             followed: self.followed,
