@@ -30,7 +30,7 @@ use rustix::process::{Pid, getppid, setsid};
 use std::fs::File;
 use std::io::{self, BufReader};
 use std::time::Duration;
-use tenure_client::{Client, Error, GrantEvent, Guard, SessionOptions, codes};
+use tenure_client::{Client, Error, GrantEvent, Guard, Loss, SessionOptions, codes};
 use tenure_core::base::limits::{TTL_MS_MAX, WAIT_MS_MAX};
 use tenure_core::base::time::HostTime;
 use tenure_rt::{clock, lease_clock, select};
@@ -295,7 +295,11 @@ impl<'a> GuardedCommand<'a> {
                     }
                     GrantEvent::Jeopardy if credentials::has_sign_in_expired() => eprintln!("tenure: the sign-in has expired; the lock may be lost"),
                     GrantEvent::Jeopardy => eprintln!("tenure: no server answers; the lock may be lost"),
-                    GrantEvent::Lost(loss) => return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await),
+                    GrantEvent::Lost(loss) => {
+                        // After a pause, this news can arrive before the timer below fires.
+                        self.was_killed = loss == Loss::Time;
+                        return Err(self.kill_after_lock_loss(format!("the lock was lost: {loss}")).await);
+                    }
                 },
                 () = lease_clock::sleep_until(self.deadline.kill_at()) => break true,
                 () = sleep_until(check_user_at) => {
