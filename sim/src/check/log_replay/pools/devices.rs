@@ -14,7 +14,7 @@ use crate::workload::ZONE;
 use std::collections::{BTreeMap, BTreeSet};
 use tenure_core::base::ids::TicketId;
 use tenure_core::config::Access;
-use tenure_core::protocol::answer::{Answer, Event, Grant};
+use tenure_core::protocol::answer::{Answer, Event, Grant, Loss};
 use tenure_core::protocol::command::{Acquire, Command, CommandId, Mode, Operation};
 use tenure_core::protocol::key::Key;
 use tenure_core::protocol::lock_set::LockSet;
@@ -78,7 +78,7 @@ impl LogReplay {
     /// passed over frees the devices that it kept from later ones.
     pub(in crate::check::log_replay) fn may_free_device(&self, event: &Event) -> bool {
         match event {
-            Event::Lost { keys, .. } => {
+            Event::Lost { keys, loss, .. } if !matches!(loss, Loss::Forced(_)) => {
                 self.devices.is_in_use && self.pool.keys().any(|device| keys.contains(device))
             }
             Event::Ended { ticket, .. } | Event::PassedOver { ticket } => {
