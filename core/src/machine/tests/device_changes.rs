@@ -337,6 +337,24 @@ fn a_job_skips_the_devices_for_which_it_has_lost_the_permission() {
     assert_eq!(world.offers_after(release("e/1", fences[1])), [job]);
 }
 
+/// The claims before it make the review reach the job after the sweep has passed its usable device.
+#[test]
+fn a_job_that_exchanges_lost_devices_finds_its_usable_one_again() {
+    let mut world = World::with_phones(&["a/1", "a/2", "m/1", "x/1"], &["a/*", "m/*", "x/*"]);
+    for name in ["a/1", "a/2", "a/other", "x/1"] {
+        world.take_for_a_month(name);
+    }
+    world.granted(NONE, lease("m/1"));
+    let earlier = (NONE, acquire("a/other", Exclusive, LEASE, WAIT_MS_MAX));
+    world.batch_unaudited(&alloc::vec![earlier; 1000]);
+    let job = world.queued(NONE, any_phones(&["m/1", "x/1"], 2)).0;
+    assert_eq!(world.configure(Change::Disallow(rule("a*", "x/*", 0))), []);
+    let machine = &world.machine;
+    let job = machine.tickets.find(ZoneId::default(), &job).unwrap();
+    let mut candidates = machine.requested_lock_keys(machine.tickets.at(job));
+    assert!(candidates.any(|key| key == path("m/1").as_bytes()));
+}
+
 #[test]
 fn a_taint_reaches_a_queue_that_is_too_long_to_select() {
     let mut world = World::with_phones(&["d/1"], &["*"]);

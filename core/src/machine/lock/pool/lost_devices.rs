@@ -84,6 +84,8 @@ impl Machine {
         });
         self.join_queues_while(at, new, |_, _| true);
         self.leave_queues(at, |lock| left.contains(&lock));
+        // It may have left a usable device that the sweep has already passed.
+        self.tickets.request_sweep_for(at);
         true
     }
 
