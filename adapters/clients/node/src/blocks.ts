@@ -18,6 +18,9 @@ export interface Wanted {
     semaphore: { permits: number; capacity: number } | undefined;
     /** The pairs for limits, as JSON. */
     limits: string | undefined;
+    /** In milliseconds. */
+    atLeast: number;
+    lockDelay: number;
 }
 
 /** What a grant gives. A nested claim may use the servers' spelling of a name too. */
@@ -90,14 +93,21 @@ function ownLocks({ scope }: Wanted): OwnLock[] {
     );
 }
 
-/** A lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
-export function coveringLock(wanted: Wanted): Lock | undefined {
+/** Re-enters a lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
+export function reenter(wanted: Wanted, log: Log): Lock | undefined {
     if (wanted.semaphore) return undefined;
     const isEnough = (has: Wanted) =>
         !has.semaphore &&
         (wanted.limits === undefined || wanted.limits === has.limits) &&
         [...wanted.modes][wanted.isAny ? "some" : "every"](([name, mode]) => covers(has.modes.get(name) ?? "", mode));
-    return ownLocks(wanted).find(({ has }) => isEnough(has))?.lock;
+    const outer = ownLocks(wanted).find(({ has }) => isEnough(has));
+    if (!outer) return undefined;
+    // A re-entry sends no request, so it cannot change the grant.
+    for (const option of ["atLeast", "lockDelay"] as const) {
+        if (wanted[option] > outer.has[option])
+            log.warnOnce(`a re-entry cannot raise ${option}: set it on the outer claim`, outer.lock.name);
+    }
+    return outer.lock.enter();
 }
 
 /** The name of a lock because of which the claim cannot be granted while these locks are held. */

@@ -1,4 +1,4 @@
-import { type Wanted, coveringLock, refuseDeadlock } from "./blocks.js";
+import { type Wanted, reenter, refuseDeadlock } from "./blocks.js";
 import { type Booking, book, cancel } from "./bookings.js";
 import { type Verified, acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired, TenureError } from "./errors.js";
@@ -69,8 +69,8 @@ export class Client implements AsyncDisposable {
         const modes = modesOf(names, shared ? "shared" : mode);
         const wanted = this.#wanted(modes, { ...options, permits });
         options.signal?.throwIfAborted();
-        const covering = reentrant && wanted ? coveringLock(wanted) : undefined;
-        if (covering) return covering.enter();
+        const entered = reentrant && wanted ? reenter(wanted, this.#transport.log) : undefined;
+        if (entered) return entered;
         await this.#refuseDeadlock(wanted, options);
         // Without a capacity, `permits` is for the limits.
         const semaphore = capacity === undefined ? {} : { permits, capacity };
@@ -296,7 +296,8 @@ export class Client implements AsyncDisposable {
         return this.#link.current.transport;
     }
 
-    #wanted(modes: Modes, { any, permits, capacity, limits, fields }: LockOptions): Wanted | undefined {
+    #wanted(modes: Modes, options: LockOptions): Wanted | undefined {
+        const { any, permits, capacity, limits, fields, atLeast = 0, lockDelay = 0 } = options;
         if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined)) return undefined;
         return {
             scope: this.#scope,
@@ -304,6 +305,8 @@ export class Client implements AsyncDisposable {
             isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify(pairsJson(limits)),
+            atLeast: millis("atLeast", atLeast),
+            lockDelay: millis("lockDelay", lockDelay),
         };
     }
 

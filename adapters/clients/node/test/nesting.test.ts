@@ -68,6 +68,20 @@ test("a block knows its lock by the servers' spelling too", async () => {
     });
 });
 
+test("a re-entry warns of a longer minimum time or lock delay", async () => {
+    const name = randomUUID();
+    const logger = recorder();
+    const warned = new Client({ logger });
+    await warned.withLock(name, { atLeast: "1s", lockDelay: "1s" }, async () => {
+        for (const option of ["atLeast", "lockDelay"]) {
+            await warned.withLock(name, { reentrant: true, [option]: "1s" }, () => {});
+            assert.deepEqual(logger.warnings, []);
+            await warned.withLock(name, { reentrant: true, [option]: "2s" }, () => {});
+            assert.match(logger.warnings.splice(0).join(), new RegExp(`${name}: .* cannot raise ${option}`));
+        }
+    });
+});
+
 test("shared locks, permits that fit, and a released lock can be taken again", async () => {
     const name = randomUUID();
     await client.withLock(name, { shared: true }, () => client.withLock(name, { shared: true }, () => {}));

@@ -217,6 +217,18 @@ class Nesting(WithClient):
         claim.release()
         self.assertEqual(self.view()["state"], "free")
 
+    def test_a_re_entry_warns_of_a_longer_minimum_time_or_lock_delay(self) -> None:
+        self.enterContext(mock.patch("tenure._steps._logged", set()))
+        with self.client.lock(self.name, at_least="1s", lock_delay="1s"):
+            for option in ("at_least", "lock_delay"):
+                same: dict[str, Any] = {option: 1}
+                longer: dict[str, Any] = {option: 2}
+                with self.assertNoLogs("tenure"):
+                    self.client.lock(self.name, reentrant=True, **same).acquire().release()
+                with self.assertLogs("tenure") as logs:
+                    self.client.lock(self.name, reentrant=True, **longer).acquire().release()
+                self.assertRegex("".join(logs.output), f"{self.name}: .* cannot raise {option}")
+
     def test_a_re_entry_cannot_ask_for_more(self) -> None:
         with self.client.lock(self.name, shared=True), self.client.lock(self.name, shared=True):
             self.assertRaises(tenure.Deadlock, self.client.lock(self.name, reentrant=True).acquire)

@@ -15,13 +15,16 @@ export interface Wanted {
     } | undefined;
     /** The pairs for limits, as JSON. */
     limits: string | undefined;
+    /** In milliseconds. */
+    atLeast: number;
+    lockDelay: number;
 }
 /** What a grant gives. A nested claim may use the servers' spelling of a name too. */
 export declare function granted(wanted: Wanted, { lock, all }: Grant): Wanted;
 /** The lock of the innermost `withLock`, `wrap` or other block in which the caller runs. */
 export declare function currentLock(): Lock | undefined;
 export declare function runBlock<T>(lock: Lock, wanted: Wanted | undefined, work: () => T | PromiseLike<T>): Promise<T>;
-/** A lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
-export declare function coveringLock(wanted: Wanted): Lock | undefined;
+/** Re-enters a lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
+export declare function reenter(wanted: Wanted, log: Log): Lock | undefined;
 /** Refuses a claim that its own block awaits. Listeners and timers inherit the context too, and get a warning. */
 export declare function refuseDeadlock(wanted: Wanted, log: Log): Promise<void>;

@@ -3,7 +3,7 @@ Object.defineProperty(exports, "__esModule", { value: true });
 exports.granted = granted;
 exports.currentLock = currentLock;
 exports.runBlock = runBlock;
-exports.coveringLock = coveringLock;
+exports.reenter = reenter;
 exports.refuseDeadlock = refuseDeadlock;
 // The blocks in which the calling code runs. They show when a claim would wait for its own caller.
 const node_async_hooks_1 = require("node:async_hooks");
@@ -57,14 +57,22 @@ function awaitingFrames() {
 function ownLocks({ scope }) {
     return openBlocks().flatMap(({ frame, lock, wanted }) => lock?.held && wanted?.scope === scope ? { frame, lock, has: wanted } : []);
 }
-/** A lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
-function coveringLock(wanted) {
+/** Re-enters a lock of the caller's blocks that gives all that is wanted. Permits are never re-entered. */
+function reenter(wanted, log) {
     if (wanted.semaphore)
         return undefined;
     const isEnough = (has) => !has.semaphore &&
         (wanted.limits === undefined || wanted.limits === has.limits) &&
         [...wanted.modes][wanted.isAny ? "some" : "every"](([name, mode]) => (0, modes_js_1.covers)(has.modes.get(name) ?? "", mode));
-    return ownLocks(wanted).find(({ has }) => isEnough(has))?.lock;
+    const outer = ownLocks(wanted).find(({ has }) => isEnough(has));
+    if (!outer)
+        return undefined;
+    // A re-entry sends no request, so it cannot change the grant.
+    for (const option of ["atLeast", "lockDelay"]) {
+        if (wanted[option] > outer.has[option])
+            log.warnOnce(`a re-entry cannot raise ${option}: set it on the outer claim`, outer.lock.name);
+    }
+    return outer.lock.enter();
 }
 /** The name of a lock because of which the claim cannot be granted while these locks are held. */
 function blockedName({ modes, isAny, semaphore }, own) {

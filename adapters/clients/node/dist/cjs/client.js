@@ -41,9 +41,9 @@ class Client {
         const modes = modesOf(names, shared ? "shared" : mode);
         const wanted = this.#wanted(modes, { ...options, permits });
         options.signal?.throwIfAborted();
-        const covering = reentrant && wanted ? (0, blocks_js_1.coveringLock)(wanted) : undefined;
-        if (covering)
-            return covering.enter();
+        const entered = reentrant && wanted ? (0, blocks_js_1.reenter)(wanted, this.#transport.log) : undefined;
+        if (entered)
+            return entered;
         await this.#refuseDeadlock(wanted, options);
         // Without a capacity, `permits` is for the limits.
         const semaphore = capacity === undefined ? {} : { permits, capacity };
@@ -234,7 +234,8 @@ class Client {
     get #transport() {
         return this.#link.current.transport;
     }
-    #wanted(modes, { any, permits, capacity, limits, fields }) {
+    #wanted(modes, options) {
+        const { any, permits, capacity, limits, fields, atLeast = 0, lockDelay = 0 } = options;
         if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined))
             return undefined;
         return {
@@ -243,6 +244,8 @@ class Client {
             isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify((0, names_js_1.pairsJson)(limits)),
+            atLeast: (0, time_js_1.millis)("atLeast", atLeast),
+            lockDelay: (0, time_js_1.millis)("lockDelay", lockDelay),
         };
     }
     /** A claim with a limit on its time cannot wait forever. */

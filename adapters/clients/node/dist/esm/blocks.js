@@ -43,13 +43,20 @@ function awaitingFrames() {
 function ownLocks({ scope }) {
     return openBlocks().flatMap(({ frame, lock, wanted }) => lock?.held && wanted?.scope === scope ? { frame, lock, has: wanted } : []);
 }
-export function coveringLock(wanted) {
+export function reenter(wanted, log) {
     if (wanted.semaphore)
         return undefined;
     const isEnough = (has) => !has.semaphore &&
         (wanted.limits === undefined || wanted.limits === has.limits) &&
         [...wanted.modes][wanted.isAny ? "some" : "every"](([name, mode]) => covers(has.modes.get(name) ?? "", mode));
-    return ownLocks(wanted).find(({ has }) => isEnough(has))?.lock;
+    const outer = ownLocks(wanted).find(({ has }) => isEnough(has));
+    if (!outer)
+        return undefined;
+    for (const option of ["atLeast", "lockDelay"]) {
+        if (wanted[option] > outer.has[option])
+            log.warnOnce(`a re-entry cannot raise ${option}: set it on the outer claim`, outer.lock.name);
+    }
+    return outer.lock.enter();
 }
 function blockedName({ modes, isAny, semaphore }, own) {
     const blocked = [...modes].filter(([name, mode]) => {

@@ -1,4 +1,4 @@
-import { coveringLock, refuseDeadlock } from "./blocks.js";
+import { reenter, refuseDeadlock } from "./blocks.js";
 import { book, cancel } from "./bookings.js";
 import { acquire, adopt, adoptExclusively } from "./claim.js";
 import { NotAcquired, TenureError } from "./errors.js";
@@ -33,9 +33,9 @@ export class Client {
         const modes = modesOf(names, shared ? "shared" : mode);
         const wanted = this.#wanted(modes, { ...options, permits });
         options.signal?.throwIfAborted();
-        const covering = reentrant && wanted ? coveringLock(wanted) : undefined;
-        if (covering)
-            return covering.enter();
+        const entered = reentrant && wanted ? reenter(wanted, this.#transport.log) : undefined;
+        if (entered)
+            return entered;
         await this.#refuseDeadlock(wanted, options);
         const semaphore = capacity === undefined ? {} : { permits, capacity };
         const all = [...modes].map(([lock, mode]) => ({ lock, mode, ...semaphore }));
@@ -178,7 +178,8 @@ export class Client {
     get #transport() {
         return this.#link.current.transport;
     }
-    #wanted(modes, { any, permits, capacity, limits, fields }) {
+    #wanted(modes, options) {
+        const { any, permits, capacity, limits, fields, atLeast = 0, lockDelay = 0 } = options;
         if (SHAPING_FIELDS.some((name) => fields?.[name] !== undefined))
             return undefined;
         return {
@@ -187,6 +188,8 @@ export class Client {
             isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify(pairsJson(limits)),
+            atLeast: millis("atLeast", atLeast),
+            lockDelay: millis("lockDelay", lockDelay),
         };
     }
     async #refuseDeadlock(wanted, { wait, timeout }) {

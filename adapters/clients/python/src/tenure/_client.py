@@ -142,7 +142,7 @@ class BaseClient(ABC, Generic[ForLock, ForItem, ForLead]):
             ttl = _raised(ttl, minimum)
         spec = self._spec(route, own, ttl, wait, timeout, fields)
         spec.renew, spec.reentrant, spec.names = renew, reentrant, tuple(modes)
-        spec.at_least, spec.release_on_exit = minimum, release_on_exit
+        spec.at_least, spec.lock_delay, spec.release_on_exit = minimum, delay, release_on_exit
         spec.modes = modes if _SHAPING_FIELDS.isdisjoint(fields or ()) else {}
         if capacity is not None:
             spec.permits, spec.capacity = permits or 0, capacity

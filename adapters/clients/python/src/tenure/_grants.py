@@ -48,6 +48,7 @@ class ClaimSpec:
     is_exclusive_pool: bool = False
     reentrant: bool = False
     at_least: float = 0
+    lock_delay: float = 0
     release_on_exit: bool = False
     value: str | None = None
     """What the winner of an election publishes."""

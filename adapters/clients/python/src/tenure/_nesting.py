@@ -72,11 +72,23 @@ def enclosing(spec: ClaimSpec, wait: float, caller: object, place: Place | None)
             continue
         has_mode = all(covers(entry.modes[name], spec.modes[name]) for name in common)
         if spec.reentrant and has_mode and not outer.permits and len(common) == len(spec.names):
+            _warn_of_ignored_options(spec, outer, lock)
             return lock
         outers.append((entry, common))
     if outers and wait and spec.token is None and (blocked := _blocked(spec, outers)):
         _report(spec, wait, blocked, outers)
     return None
+
+
+def _warn_of_ignored_options(spec: ClaimSpec, outer: ClaimSpec, lock: Held) -> None:
+    """A re-entry sends no request, so it cannot change the grant."""
+    longer = {
+        "at_least": spec.at_least > outer.at_least,
+        "lock_delay": spec.lock_delay > outer.lock_delay,
+    }
+    for option, is_longer in longer.items():
+        if is_longer:
+            log_once(f"a re-entry cannot raise {option}: set it on the outer claim", lock.name)
 
 
 def _report(

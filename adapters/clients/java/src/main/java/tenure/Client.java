@@ -102,7 +102,7 @@ public final class Client implements AutoCloseable {
 
     /** Like {@link #reentrantLock(String)}, with options for its claims. */
     public DistributedLock reentrantLock(String name, LockOptions options) {
-        return new DistributedLock(this, holds, name, options);
+        return new DistributedLock(this, services.log(), holds, name, options);
     }
 
     /** Returns the holders of a lock, and how many claims wait for it. */

@@ -16,6 +16,7 @@ import tenure.errors.LockLostException;
 import tenure.errors.NotAcquiredException;
 import tenure.errors.TenureException;
 import tenure.errors.UnavailableException;
+import tenure.internal.base.Log;
 
 /**
  * A lock as a {@link Lock}, re-entrant for a thread. All views of one name and client share a thread's hold. If a
@@ -30,10 +31,10 @@ public final class DistributedLock implements Lock {
     private static final long MIN_TIMEOUT = 4 * SECOND;
 
     private final Client client;
+    private final Log log;
     private final ThreadLocal<Map<String, Hold>> holds;
     private final String name;
     private final LockOptions options;
-    private final Share share;
 
     /** What a claim takes. */
     record Share(Object mode, Map<String, Object> permits) {
@@ -50,14 +51,15 @@ public final class DistributedLock implements Lock {
         }
     }
 
-    record Hold(HeldLock lock, Share share, int count) { }
+    /** A thread's grant, with the options of its first entry. */
+    record Hold(HeldLock lock, LockOptions options, int count) { }
 
-    DistributedLock(Client client, ThreadLocal<Map<String, Hold>> holds, String name, LockOptions options) {
+    DistributedLock(Client client, Log log, ThreadLocal<Map<String, Hold>> holds, String name, LockOptions options) {
         this.client = client;
+        this.log = log;
         this.holds = holds;
         this.name = Objects.requireNonNull(name);
         this.options = options;
-        share = Share.of(name, options);
     }
 
     /** Waits for the lock. An interrupt stays pending, and does not cost the position in the queue. */
@@ -103,7 +105,7 @@ public final class DistributedLock implements Lock {
     public void unlock() {
         Hold hold = requireHold();
         if (hold.count > 1) {
-            holds.get().put(name, new Hold(hold.lock, hold.share, hold.count - 1));
+            holds.get().put(name, new Hold(hold.lock, hold.options, hold.count - 1));
         } else {
             holds.get().remove(name);
             hold.lock.close();
@@ -159,14 +161,23 @@ public final class DistributedLock implements Lock {
         if (hold == null) {
             Lease lease = client.claim(chosen).withInterrupts(isInterruptible).forLocks(List.of(name));
             lease.endWithTaker();
-            holds.get().put(name, new Hold(new HeldLock(lease), share, 1));
+            holds.get().put(name, new Hold(new HeldLock(lease), options, 1));
             return;
         }
         hold.lock.check();
-        if (!hold.share.covers(share)) {
+        if (!Share.of(name, hold.options).covers(Share.of(name, options))) {
             throw new TenureException(
                 "deadlock", "this thread holds " + name + " with another mode or permits: unlock it first");
         }
-        holds.get().put(name, new Hold(hold.lock, hold.share, hold.count + 1));
+        warnIfLonger(hold, LockOptions.Timing.AT_LEAST, "atLeast");
+        warnIfLonger(hold, LockOptions.Timing.LOCK_DELAY, "lockDelay");
+        holds.get().put(name, new Hold(hold.lock, hold.options, hold.count + 1));
+    }
+
+    /** A re-entry sends no request, so it cannot change the grant. */
+    private void warnIfLonger(Hold hold, LockOptions.Timing timing, String option) {
+        if (options.get(timing, 0) > hold.options.get(timing, 0)) {
+            log.warnOnce("a re-entry cannot raise " + option + ": set it on the thread's first entry");
+        }
     }
 }

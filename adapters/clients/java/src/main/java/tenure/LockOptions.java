@@ -28,7 +28,7 @@ public final class LockOptions {
     private final boolean releasesOnExit;
 
     /** The durations that the client itself acts on. */
-    enum Timing { TTL, WAIT, TIMEOUT, AT_LEAST }
+    enum Timing { TTL, WAIT, TIMEOUT, AT_LEAST, LOCK_DELAY }
 
     /** Creates the defaults: an exclusive lock with a ttl of 30 s, which is renewed, and a wait without a limit. */
     public LockOptions() {
@@ -99,7 +99,7 @@ public final class LockOptions {
         if (delay.isNegative()) {
             throw new IllegalArgumentException("the lock delay must not be negative");
         }
-        return field("lock_delay", Time.format(Time.nanos(delay)));
+        return field("lock_delay", Time.format(Time.nanos(delay))).with(Timing.LOCK_DELAY, Time.nanos(delay));
     }
 
     /** Sets the mode of all locks of the claim. */

@@ -3,13 +3,18 @@ package tenure;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertLinesMatch;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.Lock;
+import java.util.logging.Logger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import tenure.errors.TenureException;
@@ -45,6 +50,22 @@ class DistributedLockTest extends ServerFixture {
         read.lock();
         assertEquals("deadlock", assertThrows(TenureException.class, write::lock).code());
         read.unlock();
+    }
+
+    @Test
+    void aReentryWarnsOfALongerMinimumTimeOrLockDelay() {
+        List<String> warnings = new CopyOnWriteArrayList<>();
+        Logger logger = Logger.getLogger("tenure");
+        logger.setFilter(entry -> warnings.add(entry.getMessage()));
+        closeLater(() -> logger.setFilter(null));
+        Client client = client();
+        LockOptions first = LONG.atLeast(Duration.ofSeconds(1)).lockDelay(Duration.ofSeconds(1));
+        client.reentrantLock(name, first).lock();
+        client.reentrantLock(name, first).lock();
+        assertEquals(List.of(), warnings);
+        client.reentrantLock(name, LONG.atLeast(Duration.ofSeconds(2))).lock();
+        client.reentrantLock(name, LONG.lockDelay(Duration.ofSeconds(2))).lock();
+        assertLinesMatch(List.of(".* cannot raise atLeast: .*", ".* cannot raise lockDelay: .*"), warnings);
     }
 
     @Test
