@@ -100,6 +100,10 @@ impl Machine {
         let zones = self.zones.keys().copied();
         for zone in Vec::from_iter(zones.filter(|zone| self.has_pool_claims(*zone))) {
             self.on_eligibility_changed(zone);
+            // A sweep of level 6 does not name the classes that wait for it.
+            for at in Vec::from_iter(self.first_pool_claims(zone)) {
+                self.tickets.request_sweep_for(at);
+            }
         }
     }
 
