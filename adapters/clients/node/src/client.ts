@@ -14,7 +14,7 @@ import type { BookingOptions, PoolBookingOptions } from "./options.js";
 import { OwnedLock } from "./owned.js";
 import { type ClientOptions, settingsOf } from "./settings/settings.js";
 import { type Holder, type Leader, type LockState, follow, leaderOf, read, stateOf } from "./state.js";
-import { DAY_MS, type Duration, millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { DAY_MS, type Duration, millis, parseMillis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { directories } from "./net/directory.js";
 import { type Request, newKey } from "./net/request.js";
 import type { Transport } from "./net/transport.js";
@@ -305,8 +305,9 @@ export class Client implements AsyncDisposable {
             isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify(pairsJson(limits)),
-            atLeast: millis("atLeast", atLeast),
-            lockDelay: millis("lockDelay", lockDelay),
+            // A re-entry uses neither, so it only warns of an invalid one. Any other claim refuses it.
+            atLeast: parseMillis(atLeast) ?? Infinity,
+            lockDelay: parseMillis(lockDelay) ?? Infinity,
         };
     }
 

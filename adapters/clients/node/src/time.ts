@@ -14,8 +14,8 @@ const SPELLINGS = {
 const UNITS = new Map(Object.entries(SPELLINGS).flatMap(([units, ms]) => units.split(" ").map((unit) => [unit, ms])));
 const PART = /(\d+(?:\.\d+)?)\s*([a-z]+)\s*/g;
 
-/** The milliseconds of the option `name`. */
-export function millis(name: string, duration: Duration): number {
+/** The milliseconds of a duration, if it is valid. */
+export function parseMillis(duration: Duration): number | undefined {
     if (typeof duration === "number" && duration >= 0) return duration;
     let sum = 0;
     const text = String(duration).trim().toLowerCase();
@@ -23,7 +23,13 @@ export function millis(name: string, duration: Duration): number {
         sum += Number(count) * (UNITS.get(unit) ?? NaN);
         return "";
     });
-    if (text === "0" || (text !== "" && rest === "" && !Number.isNaN(sum))) return sum;
+    return text === "0" || (text !== "" && rest === "" && !Number.isNaN(sum)) ? sum : undefined;
+}
+
+/** The milliseconds of the option `name`. */
+export function millis(name: string, duration: Duration): number {
+    const ms = parseMillis(duration);
+    if (ms !== undefined) return ms;
     throw new RangeError(
         `${name} is "${duration}": give a number of milliseconds, or text with units, such as "1m30s"`,
     );

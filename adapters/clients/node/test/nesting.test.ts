@@ -82,6 +82,18 @@ test("a re-entry warns of a longer minimum time or lock delay", async () => {
     });
 });
 
+test("only a re-entry accepts an invalid minimum time or lock delay, with a warning", async () => {
+    const name = randomUUID();
+    const logger = recorder();
+    const warned = new Client({ logger });
+    for (const option of ["atLeast", "lockDelay"]) {
+        const options = { reentrant: true, [option]: "soon" };
+        await assert.rejects(warned.lock(name, options), RangeError);
+        await warned.withLock(name, () => warned.withLock(name, options, () => {}));
+        assert.match(logger.warnings.splice(0).join(), new RegExp(`cannot raise ${option}`));
+    }
+});
+
 test("shared locks, permits that fit, and a released lock can be taken again", async () => {
     const name = randomUUID();
     await client.withLock(name, { shared: true }, () => client.withLock(name, { shared: true }, () => {}));

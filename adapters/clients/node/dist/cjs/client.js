@@ -244,8 +244,9 @@ class Client {
             isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify((0, names_js_1.pairsJson)(limits)),
-            atLeast: (0, time_js_1.millis)("atLeast", atLeast),
-            lockDelay: (0, time_js_1.millis)("lockDelay", lockDelay),
+            // A re-entry uses neither, so it only warns of an invalid one. Any other claim refuses it.
+            atLeast: (0, time_js_1.parseMillis)(atLeast) ?? Infinity,
+            lockDelay: (0, time_js_1.parseMillis)(lockDelay) ?? Infinity,
         };
     }
     /** A claim with a limit on its time cannot wait forever. */

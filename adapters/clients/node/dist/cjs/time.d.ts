@@ -1,6 +1,8 @@
 /** Milliseconds, or text with units: `"250ms"`, `"30s"`, `"1m30s"`, `"9 min"`, `"1w"`. */
 export type Duration = number | string;
 export declare const DAY_MS = 86400000;
+/** The milliseconds of a duration, if it is valid. */
+export declare function parseMillis(duration: Duration): number | undefined;
 /** The milliseconds of the option `name`. */
 export declare function millis(name: string, duration: Duration): number;
 /** The milliseconds of a ttl. That of a static lock is `Infinity`. */

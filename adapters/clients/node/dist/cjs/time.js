@@ -1,6 +1,7 @@
 "use strict";
 Object.defineProperty(exports, "__esModule", { value: true });
 exports.DAY_MS = void 0;
+exports.parseMillis = parseMillis;
 exports.millis = millis;
 exports.ttlMillis = ttlMillis;
 exports.timeoutMillis = timeoutMillis;
@@ -20,8 +21,8 @@ const SPELLINGS = {
 };
 const UNITS = new Map(Object.entries(SPELLINGS).flatMap(([units, ms]) => units.split(" ").map((unit) => [unit, ms])));
 const PART = /(\d+(?:\.\d+)?)\s*([a-z]+)\s*/g;
-/** The milliseconds of the option `name`. */
-function millis(name, duration) {
+/** The milliseconds of a duration, if it is valid. */
+function parseMillis(duration) {
     if (typeof duration === "number" && duration >= 0)
         return duration;
     let sum = 0;
@@ -30,8 +31,13 @@ function millis(name, duration) {
         sum += Number(count) * (UNITS.get(unit) ?? NaN);
         return "";
     });
-    if (text === "0" || (text !== "" && rest === "" && !Number.isNaN(sum)))
-        return sum;
+    return text === "0" || (text !== "" && rest === "" && !Number.isNaN(sum)) ? sum : undefined;
+}
+/** The milliseconds of the option `name`. */
+function millis(name, duration) {
+    const ms = parseMillis(duration);
+    if (ms !== undefined)
+        return ms;
     throw new RangeError(`${name} is "${duration}": give a number of milliseconds, or text with units, such as "1m30s"`);
 }
 /** The milliseconds of a ttl. That of a static lock is `Infinity`. */

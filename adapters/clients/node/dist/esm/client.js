@@ -8,7 +8,7 @@ import { lockPath, nameText, pairsJson } from "./names.js";
 import { OwnedLock } from "./owned.js";
 import { settingsOf } from "./settings/settings.js";
 import { follow, leaderOf, read, stateOf } from "./state.js";
-import { DAY_MS, millis, span, timeoutMillis, ttlMillis } from "./time.js";
+import { DAY_MS, millis, parseMillis, span, timeoutMillis, ttlMillis } from "./time.js";
 import { directories } from "./net/directory.js";
 import { newKey } from "./net/request.js";
 const OWN_FIELDS = ["ttl", "ttl_ms", "wait", "wait_ms", "async", "ask_again", "ask_again_ms"];
@@ -188,8 +188,8 @@ export class Client {
             isAny: any !== undefined,
             semaphore: permits !== undefined && capacity !== undefined ? { permits, capacity } : undefined,
             limits: limits === undefined ? undefined : JSON.stringify(pairsJson(limits)),
-            atLeast: millis("atLeast", atLeast),
-            lockDelay: millis("lockDelay", lockDelay),
+            atLeast: parseMillis(atLeast) ?? Infinity,
+            lockDelay: parseMillis(lockDelay) ?? Infinity,
         };
     }
     async #refuseDeadlock(wanted, { wait, timeout }) {

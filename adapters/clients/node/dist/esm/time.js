@@ -10,7 +10,7 @@ const SPELLINGS = {
 };
 const UNITS = new Map(Object.entries(SPELLINGS).flatMap(([units, ms]) => units.split(" ").map((unit) => [unit, ms])));
 const PART = /(\d+(?:\.\d+)?)\s*([a-z]+)\s*/g;
-export function millis(name, duration) {
+export function parseMillis(duration) {
     if (typeof duration === "number" && duration >= 0)
         return duration;
     let sum = 0;
@@ -19,8 +19,12 @@ export function millis(name, duration) {
         sum += Number(count) * (UNITS.get(unit) ?? NaN);
         return "";
     });
-    if (text === "0" || (text !== "" && rest === "" && !Number.isNaN(sum)))
-        return sum;
+    return text === "0" || (text !== "" && rest === "" && !Number.isNaN(sum)) ? sum : undefined;
+}
+export function millis(name, duration) {
+    const ms = parseMillis(duration);
+    if (ms !== undefined)
+        return ms;
     throw new RangeError(`${name} is "${duration}": give a number of milliseconds, or text with units, such as "1m30s"`);
 }
 export function ttlMillis(ttl) {
