@@ -111,6 +111,8 @@ pub(crate) struct Ledger {
     requests: Vec<Request>,
     /// Grants that replaced others in this entry by a conversion, and the requested change.
     anew: Vec<(ZoneId, Fence, LockSet)>,
+    /// The grants that waiting conversions have replaced since the last answer of this entry.
+    replaced: Vec<ReplacedGrant>,
     boots: Vec<(NodeId, Boot)>,
     /// The clients to which a holder handed a lock in this entry, and the locks.
     chosen: Vec<(ZoneId, TicketId, LockSet)>,
@@ -136,6 +138,12 @@ struct LiveGrant {
     revocation: Option<Revocation>,
     entered: u32,
     delay_ms: u64,
+}
+
+struct ReplacedGrant {
+    zone: ZoneId,
+    fence: Fence,
+    parts: LockSet,
 }
 
 struct WaitingClaim {
@@ -205,6 +213,7 @@ impl Ledger {
             answered: Vec::new(),
             requests: Vec::new(),
             anew: Vec::new(),
+            replaced: Vec::new(),
             chosen: Vec::new(),
             review: TaintReview::default(),
             granted: Vec::new(),
@@ -245,6 +254,7 @@ impl Ledger {
         }
         self.expire_requests();
         self.anew.clear();
+        self.replaced.clear();
         self.chosen.clear();
         for (zone, fence) in self.granted.drain(..) {
             let mut all = self.highest.iter_mut();

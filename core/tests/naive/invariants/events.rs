@@ -5,7 +5,9 @@ use super::claims::is_complete_grant;
 use super::queue_order::Arrival;
 use super::revoked::was_revoked_before;
 use super::waiter_presence::ClientPresence;
-use super::{Checked, Ledger, LiveGrant, LiveSession, Step, WaitingClaim, command_of, ensure};
+use super::{
+    Checked, Ledger, LiveGrant, LiveSession, ReplacedGrant, Step, WaitingClaim, command_of, ensure,
+};
 use bytes::Bytes;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, SessionId, TicketId, ZoneId};
@@ -47,6 +49,7 @@ impl Ledger {
                         self.on_answer(step, command, answer)?;
                     }
                     self.check_grants_before_answer(command)?;
+                    self.replaced.clear();
                 }
                 Event::Offered { ticket } => self.on_offer(step, *ticket)?,
                 Event::PassedOver { ticket } => self.on_passed_over(*ticket)?,
@@ -423,6 +426,11 @@ impl Ledger {
             self.check_zone_not_frozen(grant.zone)?;
         }
         if let Some(old) = waiting.converts {
+            self.replaced.push(ReplacedGrant {
+                zone: grant.zone,
+                fence: old,
+                parts: grant.parts.clone(),
+            });
             return self.on_upgrade(old, &waiting.parts, grant);
         }
         if self.held_mut(grant.zone, grant.fence).is_none() {

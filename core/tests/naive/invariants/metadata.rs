@@ -38,6 +38,7 @@ impl Ledger {
         let holds = write.fence.is_none_or(|fence| {
             let held = self.held_mut(zone, fence);
             held.is_some_and(|held| held.parts.of(key).is_some())
+                || self.may_have_replaced_own_grant(zone, fence, write)
         });
         ensure(holds, "a holder writes while it holds the lock", details)?;
         let metadata = self.metadata(zone, key).cloned();
@@ -78,6 +79,15 @@ impl Ledger {
             view: metadata,
         });
         ensure(new, "versions only grow", details)
+    }
+
+    /// New taints or labels can withdraw the offer for which the writer's own conversion waits.
+    /// The new grant is then reported before the answer to the write.
+    fn may_have_replaced_own_grant(&self, zone: ZoneId, fence: Fence, write: &Write) -> bool {
+        (write.taints.is_some() || write.labels.is_some())
+            && self.replaced.iter().any(|old| {
+                old.zone == zone && old.fence == fence && old.parts.of(&write.key).is_some()
+            })
     }
 
     /// Checks that neither time nor other commands change what is written.
