@@ -68,7 +68,12 @@ impl Zone {
             } else if let Some(parts) = self.grantable_locks(&ticket, shown) {
                 // The locks of a replaced offer are not shown. It chooses last, when the most are free.
                 let must_wait = shown.map_or(seen.count_offers(id) > 1, |had| *had != parts);
-                if follows && ticket.any.is_some() && must_wait {
+                // So does a claim that was refused since its owner holds a lock, which may not be free yet.
+                let was_owned = matches!(
+                    seen.end_so_far(id),
+                    Some(Answer::Refused(Refusal::Owned { .. }))
+                );
+                if follows && ticket.any.is_some() && (must_wait || was_owned) {
                     continue;
                 }
                 if self.access == Access::Frozen {
