@@ -180,12 +180,13 @@ fn user_of_rules(name: &str) -> &str {
     name.split_once('+').map_or(name, |(user, _)| user)
 }
 
-/// Operators in simulated worlds allow each lock by its name.
+/// Operators in simulated worlds allow a lock by its name, or all locks at once.
 pub(super) fn may_lock(rights: &config::Rights, user: &str, key: &Key) -> bool {
     rights.enforcement() != Enforcement::On
         || rights.rules().iter().any(|rule| {
-            let is_it = matches!(&rule.right.locks, Locks::One(one) if one == key.as_bytes());
-            rule.user == user_of_rules(user) && rule.right.verb == Verb::Lock && is_it
+            let covers = matches!(&rule.right.locks, Locks::One(one) if one == key.as_bytes())
+                || rule.right.locks == Locks::All && key.path_prefix().is_none();
+            rule.user == user_of_rules(user) && rule.right.verb == Verb::Lock && covers
         })
 }
 

@@ -27,6 +27,9 @@ const SIGN_OUT_EVERY: Nanos = 3_300 * MS;
 const LEAVER: usize = 1;
 /// A user, and a lock that it may not have until the end.
 const NEVER: (usize, usize) = (0, 0);
+/// After the faults, a user that lacks more rules than this gets one rule for all locks. Clients ask until they have
+/// the right, and a rule for each of many locks would take longer than the rest of the run.
+const LATE_RULES_MAX: usize = 8;
 
 impl World {
     pub(super) fn change_intended_rights(&mut self) {
@@ -88,9 +91,13 @@ impl World {
         if let Some(change) = self.due_sign_out(rights) {
             return Some(change);
         }
-        let locks = 0..self.plan.load.keys;
-        let all = (0..self.plan.users).flat_map(|who| locks.clone().map(move |lock| (who, lock)));
-        let mut changes = all.filter_map(|(who, lock)| {
+        (0..self.plan.users)
+            .find_map(|who| self.next_lock_right(rights, who))
+            .or_else(|| self.next_prefix_right(rights))
+    }
+
+    fn next_lock_right(&self, rights: &Rights, who: usize) -> Option<Change> {
+        let mut changes = (0..self.plan.load.keys).filter_map(|lock| {
             let rule = lock_rule(user_name(who), &lock_key(lock));
             match (
                 rights.rules().contains(&rule),
@@ -101,7 +108,14 @@ impl World {
                 (true, false) | (false, true) => None,
             }
         });
-        changes.next().or_else(|| self.next_prefix_right(rights))
+        if self.phase == Phase::Safety || changes.clone().count() <= LATE_RULES_MAX {
+            return changes.next();
+        }
+        let rule = Rule {
+            user: user_name(who),
+            right: new_right(Verb::Lock, Locks::All),
+        };
+        (!rights.rules().contains(&rule)).then_some(Change::Allow(rule))
     }
 
     /// While faults last, keys expire within seconds, and rules are replaced.
