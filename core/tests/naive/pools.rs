@@ -17,7 +17,7 @@ use steps::{NewClaim, Step, Waiting};
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Boot, NodeId, RequestId, TicketId, ZoneId};
 use tenure_core::base::limits::{LEASE_MS_MAX, PRIORITY_MAX, WAIT_MS_MAX};
-use tenure_core::config::Access;
+use tenure_core::config::{Access, Verb};
 use tenure_core::machine::{Limits, Machine};
 use tenure_core::protocol::answer::{Answer, Event, Grant, Refusal};
 use tenure_core::protocol::command::{
@@ -255,6 +255,7 @@ impl Run {
             Step::Configure(edit) => self.configure(edit),
             Step::Upgrade => {
                 self.level = Level::LATEST;
+                self.lab.resuming_at_level_6.clear();
                 self.apply(Kind::Upgrade, None, None);
             }
             Step::Wait(seconds) => self.wait(seconds),
@@ -391,6 +392,7 @@ impl Run {
         }
         if self.is_idle() {
             self.check_forbidden_claims_have_ended();
+            self.lab.resuming_at_level_6.clear();
         }
         self.check(&served);
         self.before = self.lab.clone();
@@ -600,4 +602,51 @@ fn every_change_meets_waiting_claims() {
         missing.is_empty()
     });
     assert!(is_complete, "{missing:?} never occur");
+}
+
+/// With a budget of one, device 0 is released before the review has resumed its booking.
+#[test]
+fn only_level_6_lets_a_pool_claim_overtake_a_booking_that_resumes() {
+    let booking = |user, wanted, candidate| {
+        Step::Claim(NewClaim {
+            user,
+            priority: 0,
+            wanted,
+            candidate,
+            waiting: Waiting::Detached,
+            is_long: false,
+        })
+    };
+    let pool = |selector, count| Wanted::Pool { selector, count };
+    let steps = [
+        booking("dfs", Wanted::Named(vec![3, 5]), 0),
+        booking("ann", pool(0, 2), 3),
+        Step::Configure(Edit::Other {
+            kind: 16,
+            choice: 1,
+        }),
+        booking("dfs", pool(2, 1), 1),
+        Step::Release(2),
+        booking("ann", Wanted::Named(vec![4]), 0),
+        booking("qa-1", Wanted::Named(vec![0]), 0),
+        Step::Configure(Edit::Access(Access::Frozen)),
+        booking("dfs", pool(2, 3), 2),
+        Step::Configure(Edit::Access(Access::Open)),
+        booking("ann", pool(2, 2), 2),
+        Step::Release(4),
+    ];
+    let everyone_may_lock = Permission {
+        user: 0,
+        verb: Verb::Lock,
+        locks: 0,
+        names_zone: false,
+        max_locks: None,
+        covers_sign_ins: false,
+    };
+    let holder_at = |level| {
+        let run = run_history(level, 1, &[everyone_may_lock], &steps);
+        run.lab.devices[0].lease.map(|lease| lease.user)
+    };
+    assert_eq!(holder_at(Level::VERSION_0_5), Some("ann"));
+    assert_eq!(holder_at(Level::VERSION_0_6), Some("qa-1"));
 }

@@ -1,7 +1,7 @@
 //! Every kind of change of the configuration, and what it means for waiting claims.
 
 use super::access::{KEY_USERS, PATTERNS, Permission, SIGN_IN_USER, Settings, USERS, account_of};
-use super::oracle::Lab;
+use super::oracle::{Lab, Wanted};
 use core::num::NonZeroU32;
 use tenure_core::base::feature_level::Level;
 use tenure_core::base::ids::{Fence, NodeId, ZoneId};
@@ -218,6 +218,7 @@ impl Edit {
             | Self::Other { .. } => {}
         }
         self.mark_ending_claims(lab, &before, level);
+        mark_resuming_bookings(lab, &before, level);
     }
 
     fn mark_ending_claims(self, lab: &mut Lab, before: &Settings, level: Level) {
@@ -240,6 +241,17 @@ impl Edit {
             lab.removed_at_level_6
                 .extend(users.filter(|user| is_signed_out(user) || is_locked_out(user)));
         }
+    }
+}
+
+fn mark_resuming_bookings(lab: &mut Lab, before: &Settings, level: Level) {
+    let has_thawed = before.access == Access::Frozen && lab.settings.access != Access::Frozen;
+    if has_thawed && level < Level::VERSION_0_6 {
+        let claims = lab.claims.iter();
+        let bookings =
+            claims.filter(|claim| claim.is_booking && matches!(claim.wanted, Wanted::Named(_)));
+        lab.resuming_at_level_6
+            .extend(bookings.map(|claim| claim.ticket));
     }
 }
 

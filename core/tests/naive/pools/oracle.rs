@@ -88,6 +88,9 @@ pub(super) struct Lab {
     /// The users whose claims are still being ended, by the rule of level 6: a further change may end their new
     /// claims too.
     pub(super) removed_at_level_6: BTreeSet<&'static str>,
+    /// The bookings by name that are still being resumed after a freeze. Level 6 does not keep their order meanwhile:
+    /// see "During an upgrade" in docs/use/guarantees.md.
+    pub(super) resuming_at_level_6: BTreeSet<TicketId>,
 }
 
 impl Lab {
@@ -158,6 +161,7 @@ impl Lab {
         earlier
             .filter(|other| self.is_entitled(other))
             .map(|other| other.ticket)
+            .filter(|ticket| !self.resuming_at_level_6.contains(ticket))
             .collect()
     }
 
