@@ -8,6 +8,7 @@ import os
 import re
 import signal
 from collections.abc import Mapping
+from pathlib import Path
 
 import proxies
 from api import until
@@ -38,6 +39,21 @@ async def wait_until_attached(lock: Call, wanted: bool = True) -> None:
 
     async with asyncio.timeout(STEP_SECONDS):
         await until(is_as_wanted)
+
+
+async def wait_until_connected(driver: Driver, port: int) -> None:
+    """Waits until the driver's process has a TCP connection to a port: see proc_pid_net(5)."""
+    process = Path(f"/proc/{driver.program.process.pid}")
+
+    async def is_connected() -> bool:
+        files = {Path(os.path.realpath(link)).name for link in (process / "fd").iterdir()}
+        tables = (table.read_text() for table in process.glob("net/tcp*"))
+        rows = (line.split() for table in tables for line in table.splitlines())
+        inodes = (row[9] for row in rows if row[2].endswith(f":{port:04X}"))
+        return any(f"socket:[{inode}]" in files for inode in inodes)
+
+    async with asyncio.timeout(STEP_SECONDS):
+        await until(is_connected)
 
 
 async def attached_lock(client: Client, name: str, **fields: object) -> Call:
@@ -205,7 +221,7 @@ async def release_on_exit_follows_its_zone_to_another_group(s: Scene) -> None:
     lock = await attached_lock(client, s.name)
 
     await home.move("shop", "perth")
-    await wait_until_attached(lock, wanted=False)
+    await wait_until_connected(driver, perth.ports[0])  # so the first attachment has ended
     await wait_until_attached(lock)
     assert not warnings_of(driver)
     driver.program.process.kill()
