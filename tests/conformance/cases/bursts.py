@@ -10,8 +10,8 @@ from scene import LONG, Call, Client, Scene
 from .rules import alone, heavy, http_only, plain_only, timed, tls_only
 
 TASKS, WAITERS = 1500, 500
-# The turns need 64. The rest is for attempts that time out on a busy machine.
-SPARE_CONNECTIONS = 300
+# For attempts that time out on a busy machine.
+CLOSED_CONNECTIONS_MAX = 200
 TURNS = 32
 FIRST_TIMEOUT_SECONDS = 2
 
@@ -101,7 +101,11 @@ async def a_burst_finishes_beside_waiting_claims_and_costs_no_lock(s: Scene) -> 
     await until(all_wait, pause=0.5)
     await client.lock(f"{s.name}-beside")
     await s.outlasts(first, s.renewed)
-    assert client.network.accepted <= WAITERS + SPARE_CONNECTIONS, client.network.accepted
+    # The number of requests at once depends on the speed of the answers, and each has a connection.
+    kept = client.network.kept_by_client
+    closed = client.network.accepted - kept
+    assert kept <= TASKS + WAITERS, kept
+    assert closed <= CLOSED_CONNECTIONS_MAX, closed
     await first.then("release")
     assert (await waiters).ok["finished"] == WAITERS
     assert not await s.holders()
